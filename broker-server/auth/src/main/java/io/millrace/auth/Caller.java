@@ -6,16 +6,16 @@ import com.google.protobuf.TextFormat;
 import io.millrace.broker.api.RequestContext;
 import io.millrace.broker.api.Scope;
 import io.millrace.broker.cluster.metadata.MetadataState;
+import io.millrace.broker.common.Failure;
 import io.millrace.broker.common.RejectedException;
+import io.millrace.broker.common.Status;
 import io.millrace.broker.common.Uuids;
 import io.millrace.broker.partition.Partition;
 import io.millrace.broker.partition.PartitionLookup;
 import io.millrace.common.ErrorCode;
 import io.millrace.common.QueueNames;
 import io.millrace.protocol.frame.ApiKind;
-import io.millrace.protocol.frame.Errors;
 import io.millrace.protocol.message.BackupRequest;
-import io.millrace.protocol.message.ErrorInfo;
 import io.millrace.protocol.message.QueueInfo;
 import io.millrace.protocol.message.RestoreRequest;
 import java.util.Objects;
@@ -158,11 +158,11 @@ final class Caller implements Scope {
             ErrorCode.UNKNOWN_QUEUE, "there is no queue %s; see `queue list`", name);
   }
 
-  /** Returns the error for one item of a request and logs it, or returns null if it is allowed. */
-  ErrorInfo denial(Permission permission, String name) {
+  /** Checks one item of a request, and logs a denial. */
+  Status checkItem(Permission permission, String name) {
     return authorizer.authorize(principal, permission, name, kind.name())
-        ? null
-        : Errors.info(ErrorCode.NOT_AUTHORIZED, Authorizer.explain(principal, permission, name));
+        ? Status.OK
+        : new Failure(ErrorCode.NOT_AUTHORIZED, Authorizer.explain(principal, permission, name));
   }
 
   @Override
@@ -177,10 +177,11 @@ final class Caller implements Scope {
       }
 
       @Override
-      public ErrorInfo explainMissing(UUID topicId, int number) {
+      public Failure explainMissing(UUID topicId, int number) {
         String topic = state.topicName(topicId);
-        ErrorInfo denial = topic == null ? null : denial(Permission.TOPIC_WRITE, topic);
-        return denial != null ? denial : partitions.explainMissing(topicId, number);
+        return topic != null && checkItem(Permission.TOPIC_WRITE, topic) instanceof Failure denial
+            ? denial
+            : partitions.explainMissing(topicId, number);
       }
     };
   }

@@ -8,13 +8,13 @@ import static io.millrace.auth.Permission.TOPIC_READ;
 import com.google.protobuf.Message;
 import io.millrace.broker.api.RequestContext;
 import io.millrace.broker.api.Responder;
+import io.millrace.broker.common.Status;
 import io.millrace.broker.log.FetchSlice;
 import io.millrace.common.ErrorCode;
 import io.millrace.common.QueueNames;
 import io.millrace.protocol.frame.ApiKind;
 import io.millrace.protocol.message.BareResponse;
 import io.millrace.protocol.message.BrokerStatusResponse;
-import io.millrace.protocol.message.ErrorInfo;
 import io.millrace.protocol.message.GroupDescribeResponse;
 import io.millrace.protocol.message.GroupListResponse;
 import io.millrace.protocol.message.GroupListing;
@@ -169,11 +169,11 @@ record ResponseFilter(Caller caller, ApiKind kind, boolean namedTopics, Responde
           .build();
     }
     for (TopicInfo topic : response.getTopicsList()) {
-      ErrorInfo denial = caller.denial(TOPIC_DESCRIBE, topic.getName());
+      Status access = caller.checkItem(TOPIC_DESCRIBE, topic.getName());
       filtered.addTopics(
-          denial == null
+          access.isOk()
               ? topic
-              : TopicInfo.newBuilder().setName(topic.getName()).setError(denial).build());
+              : TopicInfo.newBuilder().setName(topic.getName()).setError(access.toInfo()).build());
     }
     return filtered.build();
   }

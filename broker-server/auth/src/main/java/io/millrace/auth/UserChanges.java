@@ -2,6 +2,7 @@ package io.millrace.auth;
 
 import com.google.protobuf.ByteString;
 import io.millrace.auth.message.AlterUser;
+import io.millrace.broker.common.Failure;
 import io.millrace.broker.credentials.ClusterSecret;
 import io.millrace.broker.state.GroupNames;
 import io.millrace.protocol.auth.Scram;
@@ -85,8 +86,9 @@ final class UserChanges {
         named != (acl.getResource() == AclResource.RESOURCE_CLUSTER),
         "An ACL needs a name or prefix, except on the cluster, which has none");
     if (acl.getResource() != AclResource.RESOURCE_TOPIC && !acl.getName().isEmpty()) {
-      String problem = GroupNames.validateFreeForm(acl.getName());
-      check(problem == null, problem);
+      if (GroupNames.validateFreeForm(acl.getName()) instanceof Failure error) {
+        throw new IllegalArgumentException(error.message());
+      }
       // Clients write a prefix with a final asterisk, and could not tell the two apart.
       check(!acl.getName().contains("*"), "Only the last character of a name can be '*'");
       return;

@@ -5,6 +5,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import io.millrace.auth.message.AlterUser;
 import io.millrace.auth.message.AlterUser.Origin;
 import io.millrace.broker.cluster.metadata.MetadataState;
+import io.millrace.broker.cluster.metadata.MetadataTransitions;
 import io.millrace.broker.common.EventLog;
 import io.millrace.protocol.message.AclEntries;
 import io.millrace.protocol.message.AclEntry;
@@ -120,7 +121,7 @@ class AuthorizerTest {
 
   /** Passes every state through a checkpoint. */
   private void apply(AlterUser command) {
-    var step = state.apply(state.index() + 1, Users.toCommand(command));
+    var step = MetadataTransitions.apply(state, state.index() + 1, Users.toCommand(command));
     assertThat(step.result().getErrorText()).isEmpty();
     state = state.restore(step.state().image());
   }

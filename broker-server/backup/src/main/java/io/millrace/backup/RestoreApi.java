@@ -204,9 +204,7 @@ record RestoreApi(BrokerServices broker, Uploads uploads) implements RequestHand
                 // again.
                 throw new RejectedException(ErrorCode.NOT_READY, result.getErrorText());
               }
-              if (!MetadataResults.isDone(result)) {
-                throw new RejectedException(MetadataResults.code(result), result.getErrorText());
-              }
+              MetadataResults.status(result).throwIfFailed();
               return awaitMetadata(result.getIndex());
             });
   }

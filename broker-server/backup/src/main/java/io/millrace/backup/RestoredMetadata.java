@@ -18,6 +18,7 @@ import io.millrace.broker.cluster.metadata.MetadataCommands;
 import io.millrace.broker.cluster.metadata.MetadataLimits;
 import io.millrace.broker.cluster.metadata.MetadataResults;
 import io.millrace.broker.cluster.metadata.MetadataState;
+import io.millrace.broker.cluster.metadata.MetadataTransitions;
 import io.millrace.broker.cluster.metadata.TopicEntry;
 import io.millrace.broker.cluster.metadata.TopicSettingsRules;
 import io.millrace.broker.cluster.metadata.message.GroupStateImage;
@@ -183,11 +184,8 @@ final class RestoredMetadata {
 
   /** Applies a command to a copy of the state, so that one that fails never reaches the log. */
   static MetadataState tryOut(MetadataCommand command, MetadataState state) {
-    MetadataState.Step step = state.apply(state.index() + 1, command);
-    if (!MetadataResults.isDone(step.result())) {
-      throw new RejectedException(
-          MetadataResults.code(step.result()), step.result().getErrorText());
-    }
+    MetadataState.Step step = MetadataTransitions.apply(state, state.index() + 1, command);
+    MetadataResults.status(step.result()).throwIfFailed();
     Limit.METADATA_ENTRY_BYTES.check(command.getSerializedSize());
     new MetadataLimits(() -> state).reserve(command);
     return step.state();
@@ -339,10 +337,9 @@ final class RestoredMetadata {
     MetadataCommand.Builder withSettings = command.toBuilder();
     withSettings.getImportImageBuilder().setClusterSettings(true);
     long index = planned.index() + 1;
-    return !planned
-        .apply(index, command)
+    return !MetadataTransitions.apply(planned, index, command)
         .state()
         .parts()
-        .equals(planned.apply(index, withSettings.build()).state().parts());
+        .equals(MetadataTransitions.apply(planned, index, withSettings.build()).state().parts());
   }
 }

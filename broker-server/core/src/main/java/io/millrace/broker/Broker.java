@@ -2,15 +2,14 @@ package io.millrace.broker;
 
 import io.millrace.broker.cluster.MetadataService;
 import io.millrace.broker.cluster.controller.LeaderBalancePlanner;
-import io.millrace.broker.cluster.controller.LeaderMover;
 import io.millrace.broker.cluster.metadata.BrokerEntry;
 import io.millrace.broker.cluster.metadata.ClientAddresses;
-import io.millrace.broker.cluster.metadata.MetadataRaftGroup;
 import io.millrace.broker.cluster.metadata.MetadataState;
 import io.millrace.broker.cluster.metadata.RaftGroupId;
 import io.millrace.broker.common.EventLog;
 import io.millrace.broker.common.FatalErrorHandler;
 import io.millrace.broker.common.Platform;
+import io.millrace.broker.common.Status;
 import io.millrace.broker.config.BrokerConfig;
 import io.millrace.broker.config.ConfigKey;
 import io.millrace.broker.config.HostPort;
@@ -23,9 +22,9 @@ import io.millrace.broker.io.Disk;
 import io.millrace.broker.io.DiskSpace;
 import io.millrace.broker.partition.Partition;
 import io.millrace.broker.peer.NetworkFaults;
-import io.millrace.broker.raft.JRaftRuntime;
 import io.millrace.broker.raft.Replica;
 import io.millrace.broker.replica.BrokerStorage;
+import io.millrace.jraft.JRaftRuntime;
 import io.millrace.protocol.message.BrokerStatusRequest;
 import io.millrace.protocol.message.Gauge;
 import io.millrace.protocol.message.ReplicaStatus;
@@ -299,18 +298,18 @@ public final class Broker implements AutoCloseable {
   }
 
   /** Transfers a partition's leadership. The future completes when the transfer has started. */
-  public CompletableFuture<LeaderMover.Result> moveLeader(UUID topicId, int partition, int to) {
+  public CompletableFuture<Status> moveLeader(UUID topicId, int partition, int to) {
     return transferLeadership(
         new LeaderBalancePlanner.Move(new RaftGroupId(topicId, partition), context.self.id(), to));
   }
 
-  private CompletableFuture<LeaderMover.Result> transferLeadership(LeaderBalancePlanner.Move move) {
+  private CompletableFuture<Status> transferLeadership(LeaderBalancePlanner.Move move) {
     return partitions.transfers.move(move);
   }
 
   /** Transfers metadata leadership, and returns whether the transfer has started. */
   public boolean moveMetadataLeader(int to) {
-    Replica replica = raft.replicas.running(MetadataRaftGroup.NAME);
+    Replica replica = raft.replicas.running(RaftGroupId.METADATA_NAME);
     return replica != null && raft.metadataGroup.isReady() && replica.transferLeadership(to);
   }
 

@@ -13,6 +13,7 @@ import io.millrace.broker.cluster.LeaderCaller;
 import io.millrace.broker.cluster.LeaderDirectory;
 import io.millrace.broker.cluster.controller.LeaderMover;
 import io.millrace.broker.cluster.metadata.MetadataRaftGroup;
+import io.millrace.broker.cluster.metadata.RaftGroupId;
 import io.millrace.broker.cluster.metadata.ReplicaId;
 import io.millrace.broker.common.BrokerExecutors;
 import io.millrace.broker.common.EventLog;
@@ -300,7 +301,7 @@ public final class BrokerServices {
       throws IOException {
     broker.raft.hardState.saveIncomplete(
         group ->
-            !group.startsWith(MetadataRaftGroup.NAME)
+            !group.startsWith(RaftGroupId.METADATA_NAME)
                 && replicas.test(ReplicaId.directoryName(group)),
         group -> knownEnds.getOrDefault(ReplicaId.directoryName(group), 0L),
         reason);

@@ -82,8 +82,7 @@ final class PartitionLayer {
             () -> producerOwners,
             new PartitionMetrics(context.meters),
             context.events,
-            executors.fatalErrorHandler(),
-            this::extend);
+            executors.fatalErrorHandler());
     var directories =
         new ReplicaDirectories(
             context.disk, context.directory.topics(), self.clusterId(), self.incarnation());
@@ -95,6 +94,7 @@ final class PartitionLayer {
             replicas,
             raft.hardState,
             environment,
+            this::extend,
             cluster.leaders,
             metadata,
             cluster.registrar::isCaughtUp);
@@ -103,7 +103,7 @@ final class PartitionLayer {
         new FetchCoordinator(
             scheduler,
             context.readPool,
-            new ByteBudget(config.get(BrokerConfig.FETCH_RESPONSE_BYTES)),
+            new ByteBudget(config.fetchResponseBytes()),
             FetchCoordinator.DEFAULT_MAX_WAITING,
             environment.metrics());
 

@@ -6,7 +6,7 @@ import io.millrace.broker.cluster.ClusterPeers;
 import io.millrace.broker.cluster.metadata.MetadataRaftGroup;
 import io.millrace.broker.common.EventLog;
 import io.millrace.broker.common.Platform;
-import io.millrace.broker.common.RejectedException;
+import io.millrace.broker.common.Status;
 import io.millrace.broker.config.BrokerConfig;
 import io.millrace.broker.datadir.DataDirectory;
 import io.millrace.broker.datadir.LocalBroker;
@@ -26,7 +26,6 @@ import io.millrace.broker.replica.FirstStart;
 import io.millrace.broker.replica.MetadataReplica;
 import io.millrace.broker.replica.ReplicaManager;
 import io.millrace.broker.time.ClusterClock;
-import io.millrace.common.ErrorCode;
 import io.millrace.protocol.frame.NameResolver;
 import io.millrace.protocol.message.PeerHelloRequest;
 import io.netty.channel.EventLoopGroup;
@@ -202,11 +201,11 @@ final class RaftLayer {
   void authorizePeer(PeerHelloRequest hello) {
     knownPeers.learn(hello);
     firstStart.peerConnected(hello.getBrokerId(), !hello.getKnowsNoCluster());
-    String error = knownPeers.checkIncarnation(hello.getBrokerId(), hello.getIncarnation());
-    if (error == null) {
+    Status status = knownPeers.checkIncarnation(hello.getBrokerId(), hello.getIncarnation());
+    if (status.isOk()) {
       peers.updateAddress(hello.getBrokerId(), hello.getHost(), hello.getPort());
     } else if (!hello.getJoins()) {
-      throw new RejectedException(ErrorCode.INCARNATION_MISMATCH, error);
+      status.throwIfFailed();
     }
   }
 }

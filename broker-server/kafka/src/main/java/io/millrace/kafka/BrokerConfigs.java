@@ -94,8 +94,8 @@ record BrokerConfigs(BrokerServices broker) {
     values.put("node.id", id());
     values.put("log.dirs", broker.dataDirectory());
     values.put("delete.topic.enable", true);
-    String scheme = KafkaListener.securityProtocol(broker) + "://";
-    values.put("listeners", scheme + broker.config().get(KafkaListener.LISTEN));
+    String scheme = KafkaSettings.securityProtocol(broker) + "://";
+    values.put("listeners", scheme + broker.config().get(KafkaSettings.LISTEN));
     BrokerEntry self = broker.metadata().state().broker(broker.identity().id());
     if (self != null && self.kafkaAddress() != null) {
       values.put("advertised.listeners", scheme + self.kafkaAddress());

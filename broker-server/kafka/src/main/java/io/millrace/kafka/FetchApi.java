@@ -99,7 +99,7 @@ record FetchApi(BrokerServices broker, Partitions partitions) {
         .fetch(
             params,
             fetched -> {
-              if (fetched.error() == null) {
+              if (fetched.status().isOk()) {
                 result.complete(fetched);
               } else {
                 broker
@@ -139,15 +139,15 @@ record FetchApi(BrokerServices broker, Partitions partitions) {
     result.setLastStableOffset(leader.partition().lastStableOffset());
     result.setHighWatermark(leader.partition().highWatermark());
     result.setLogStartOffset(leader.partition().logStartOffset());
-    if (fetched.error() != null) {
-      ErrorCode code = fetched.error().code();
+    if (!fetched.status().isOk()) {
+      ErrorCode code = fetched.status().code();
       return code == ErrorCode.THROTTLED
           ? result
           : result.setErrorCode(KafkaErrors.ofRead(code).code());
     }
     var read = fetched.results().get(index);
-    if (read.error() != null) {
-      result.setErrorCode(KafkaErrors.ofRead(read.error().code()).code());
+    if (!read.status().isOk()) {
+      result.setErrorCode(KafkaErrors.ofRead(read.status().code()).code());
     } else if (read.slice() != null) {
       result.setRecords(new ZeroCopyFetchResponse.Batches(read.slice()));
     } else if (!read.skipped().isEmpty()) {

@@ -2,6 +2,7 @@ package io.millrace.kafka;
 
 import io.millrace.broker.BrokerServices;
 import io.millrace.broker.cluster.metadata.MetadataState;
+import io.millrace.broker.common.Failure;
 import io.millrace.broker.config.ConfigKey;
 import io.millrace.broker.state.GroupNames;
 import io.millrace.kafka.protocol.GroupSettings;
@@ -110,9 +111,8 @@ record GroupConfigs(BrokerServices broker) {
    * Returns the configs of a group. The settings of its first queue replace the broker's defaults.
    */
   Configs of(String name) {
-    String problem = GroupNames.validateFreeForm(name);
-    if (problem != null) {
-      throw new InvalidRequestException(problem);
+    if (GroupNames.validateFreeForm(name) instanceof Failure problem) {
+      throw new InvalidRequestException(problem.message());
     }
     Map<String, String> inherited = new HashMap<>();
     BROKER_DEFAULTS.forEach(

@@ -25,33 +25,6 @@ import java.util.stream.Stream;
 /** Wires the Kafka handlers and serves them on {@code kafka.listen}. */
 public final class KafkaListener implements Extension {
 
-  public static final ConfigKey<HostPort> LISTEN =
-      new ConfigKey<>(
-          "kafka.listen",
-          HostPort::parse,
-          config -> null,
-          "The host:port to bind for Kafka clients. Default: disabled.");
-  static final ConfigKey<HostPort> ADVERTISED =
-      new ConfigKey<>(
-          "kafka.advertised",
-          HostPort::parse,
-          config -> config.get(LISTEN),
-          "The host:port that Kafka clients connect to. Default: kafka.listen.");
-  static final ConfigKey<HostPort> FORWARDED_LISTEN =
-      new ConfigKey<>(
-          "kafka.forwarded.listen",
-          HostPort::parse,
-          config -> null,
-          "Like forwarded.listen, for Kafka clients. Default: disabled.");
-
-  static final ConfigKey<HostPort> FORWARDED_ADVERTISED =
-      new ConfigKey<>(
-          "kafka.forwarded.advertised",
-          HostPort::parseConnectable,
-          config -> null,
-          "The host:port that is forwarded to kafka.forwarded.listen. Default: 127.0.0.1 and the"
-              + " port of kafka.advertised.");
-
   private KafkaGroups groups;
   private ExecutorService hashing;
 
@@ -68,21 +41,29 @@ public final class KafkaListener implements Extension {
   @Override
   public List<ConfigKey<?>> settings() {
     return Stream.<ConfigKey<?>>concat(
-            Stream.of(LISTEN, ADVERTISED, FORWARDED_LISTEN, FORWARDED_ADVERTISED),
+            Stream.of(
+                KafkaSettings.LISTEN,
+                KafkaSettings.ADVERTISED,
+                KafkaSettings.FORWARDED_LISTEN,
+                KafkaSettings.FORWARDED_ADVERTISED),
             KafkaSettings.WITH_KAFKA_NAMES.stream())
         .toList();
   }
 
   @Override
   public boolean isEnabled(BrokerConfig config) {
-    if (!config.isSet(LISTEN) && (config.isSet(ADVERTISED) || config.isSet(FORWARDED_LISTEN))) {
-      throw BrokerConfig.missing(LISTEN);
+    if (!config.isSet(KafkaSettings.LISTEN)
+        && (config.isSet(KafkaSettings.ADVERTISED)
+            || config.isSet(KafkaSettings.FORWARDED_LISTEN))) {
+      throw BrokerConfig.missing(KafkaSettings.LISTEN);
     }
-    if (config.isSet(FORWARDED_ADVERTISED) && !config.isSet(FORWARDED_LISTEN)) {
-      throw BrokerConfig.missing(FORWARDED_LISTEN);
+    if (config.isSet(KafkaSettings.FORWARDED_ADVERTISED)
+        && !config.isSet(KafkaSettings.FORWARDED_LISTEN)) {
+      throw BrokerConfig.missing(KafkaSettings.FORWARDED_LISTEN);
     }
-    if (config.isSet(LISTEN) && config.get(ADVERTISED).isWildcard()) {
-      throw config.invalid(ADVERTISED, "must be a host and port that Kafka clients can connect to");
+    if (config.isSet(KafkaSettings.LISTEN) && config.get(KafkaSettings.ADVERTISED).isWildcard()) {
+      throw config.invalid(
+          KafkaSettings.ADVERTISED, "must be a host and port that Kafka clients can connect to");
     }
     return true; // Without a port, this broker still replicates the configs that others accept.
   }
@@ -94,7 +75,7 @@ public final class KafkaListener implements Extension {
 
   @Override
   public void start(BrokerServices broker) throws IOException {
-    if (!broker.config().isSet(LISTEN)) {
+    if (!broker.config().isSet(KafkaSettings.LISTEN)) {
       return;
     }
     AuthExtension auth = broker.extension(AuthExtension.class);
@@ -137,30 +118,22 @@ public final class KafkaListener implements Extension {
             broker.server().requestBudget(),
             () -> sizeOf(broker.metadata().state()),
             broker.meters());
-    HostPort forwarded = broker.config().get(FORWARDED_LISTEN);
+    HostPort forwarded = broker.config().get(KafkaSettings.FORWARDED_LISTEN);
     if (forwarded != null) {
       broker.server().listen(forwarded.resolve(), true, protocol);
     }
-    InetSocketAddress address = broker.config().get(LISTEN).resolve();
+    InetSocketAddress address = broker.config().get(KafkaSettings.LISTEN).resolve();
     InetSocketAddress bound = broker.server().listen(address, false, protocol);
-    broker.listening(LISTEN, bound);
-    HostPort advertised = broker.config().get(ADVERTISED);
+    broker.listening(KafkaSettings.LISTEN, bound);
+    HostPort advertised = broker.config().get(KafkaSettings.ADVERTISED);
     broker.advertiseToKafkaClients(
         advertised.port() == 0 ? new HostPort(advertised.host(), bound.getPort()) : advertised,
-        broker.config().get(FORWARDED_ADVERTISED));
+        broker.config().get(KafkaSettings.FORWARDED_ADVERTISED));
   }
 
   private static int sizeOf(MetadataState cluster) {
     return cluster.groups().size()
         + cluster.topics().stream().mapToInt(topic -> topic.partitions().size()).sum();
-  }
-
-  /**
-   * Returns Kafka's name for the listener's security protocol, which is also the listener's name.
-   */
-  static String securityProtocol(BrokerServices broker) {
-    String transport = broker.tls() == null ? "PLAINTEXT" : "SSL";
-    return broker.config().get(BrokerConfig.AUTH_ENABLED) ? "SASL_" + transport : transport;
   }
 
   /** The broker's server closes the port and its connections. */

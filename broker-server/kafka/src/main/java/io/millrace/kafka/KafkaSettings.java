@@ -1,7 +1,10 @@
 package io.millrace.kafka;
 
+import io.millrace.broker.BrokerServices;
 import io.millrace.broker.cluster.metadata.TopicSettingsRules;
+import io.millrace.broker.config.BrokerConfig;
 import io.millrace.broker.config.ConfigKey;
+import io.millrace.broker.config.HostPort;
 import java.util.Collection;
 import java.util.LinkedHashMap;
 import java.util.List;
@@ -13,7 +16,34 @@ import org.apache.kafka.common.errors.InvalidConfigurationException;
  * The broker settings that Kafka has too. They keep its names, so that a test or a deployment can
  * keep its values. They concern only Kafka's clients.
  */
-final class KafkaSettings {
+public final class KafkaSettings {
+
+  public static final ConfigKey<HostPort> LISTEN =
+      new ConfigKey<>(
+          "kafka.listen",
+          HostPort::parse,
+          config -> null,
+          "The host:port to bind for Kafka clients. Default: disabled.");
+  static final ConfigKey<HostPort> ADVERTISED =
+      new ConfigKey<>(
+          "kafka.advertised",
+          HostPort::parse,
+          config -> config.get(LISTEN),
+          "The host:port that Kafka clients connect to. Default: kafka.listen.");
+  static final ConfigKey<HostPort> FORWARDED_LISTEN =
+      new ConfigKey<>(
+          "kafka.forwarded.listen",
+          HostPort::parse,
+          config -> null,
+          "Like forwarded.listen, for Kafka clients. Default: disabled.");
+
+  static final ConfigKey<HostPort> FORWARDED_ADVERTISED =
+      new ConfigKey<>(
+          "kafka.forwarded.advertised",
+          HostPort::parseConnectable,
+          config -> null,
+          "The host:port that is forwarded to kafka.forwarded.listen. Default: 127.0.0.1 and the"
+              + " port of kafka.advertised.");
 
   static final ConfigKey<Boolean> AUTO_CREATE_TOPICS =
       new ConfigKey<>(
@@ -82,5 +112,13 @@ final class KafkaSettings {
     } catch (InvalidConfigurationException e) {
       throw new IllegalArgumentException(e.getMessage(), e);
     }
+  }
+
+  /**
+   * Returns Kafka's name for the listener's security protocol, which is also the listener's name.
+   */
+  static String securityProtocol(BrokerServices broker) {
+    String transport = broker.tls() == null ? "PLAINTEXT" : "SSL";
+    return broker.config().get(BrokerConfig.AUTH_ENABLED) ? "SASL_" + transport : transport;
   }
 }

@@ -5,6 +5,7 @@ import static java.util.concurrent.CompletableFuture.completedFuture;
 import io.millrace.auth.Permission;
 import io.millrace.broker.BrokerServices;
 import io.millrace.broker.api.PartitionWrites;
+import io.millrace.broker.common.Failure;
 import io.millrace.broker.common.FatalErrorHandler;
 import io.millrace.broker.common.Futures;
 import io.millrace.broker.log.OffsetAndTimestamp;
@@ -12,7 +13,6 @@ import io.millrace.broker.log.PartitionLog;
 import io.millrace.broker.log.segment.CorruptLogException;
 import io.millrace.broker.partition.OffsetLookup;
 import io.millrace.broker.partition.Partition;
-import io.millrace.broker.partition.PartitionError;
 import io.millrace.common.ErrorCode;
 import io.millrace.kafka.protocol.ApiTable;
 import io.millrace.kafka.protocol.Caller;
@@ -124,7 +124,7 @@ record LogOffsetApis(BrokerServices broker, Partitions partitions) {
     }
     return lookup.thenApply(
         found -> {
-          if (found.status() instanceof PartitionError error) {
+          if (found.status() instanceof Failure error) {
             return result.setErrorCode(KafkaErrors.ofRead(error.code()).code());
           }
           if (byTime && found.timestampMillis() < 0) {
@@ -211,7 +211,7 @@ record LogOffsetApis(BrokerServices broker, Partitions partitions) {
         .endOfTerm(asked)
         .thenApply(
             end -> {
-              if (end.status() instanceof PartitionError error) {
+              if (end.status() instanceof Failure error) {
                 return result.setErrorCode(KafkaErrors.ofRead(error.code()).code());
               }
               boolean known = item.leaderEpoch() >= 0 && item.leaderEpoch() <= term;
@@ -259,7 +259,7 @@ record LogOffsetApis(BrokerServices broker, Partitions partitions) {
           .latest()
           .thenAccept(
               latest -> {
-                if (latest.status() instanceof PartitionError error) {
+                if (latest.status() instanceof Failure error) {
                   done.accept(deletion(error.code(), -1));
                 } else {
                   delete(topic, partition, latest.offset(), done);
@@ -275,12 +275,7 @@ record LogOffsetApis(BrokerServices broker, Partitions partitions) {
     partition
         .maintenance()
         .deleteRecords(
-            offset,
-            status ->
-                done.accept(
-                    deletion(
-                        status instanceof PartitionError error ? error.code() : ErrorCode.NONE,
-                        partition.logStartOffset())));
+            offset, status -> done.accept(deletion(status.code(), partition.logStartOffset())));
   }
 
   private static DeleteRecordsPartitionResult deletion(ErrorCode code, long logStartOffset) {

@@ -6,11 +6,11 @@ import io.millrace.auth.Permission;
 import io.millrace.broker.BrokerServices;
 import io.millrace.broker.api.Connection;
 import io.millrace.broker.api.PartitionWrites;
+import io.millrace.broker.common.Failure;
 import io.millrace.broker.log.segment.CorruptLogException;
 import io.millrace.broker.partition.AppendOptions;
 import io.millrace.broker.partition.AppendResult;
 import io.millrace.broker.partition.Partition;
-import io.millrace.broker.partition.PartitionError;
 import io.millrace.broker.state.BatchId;
 import io.millrace.common.ErrorCode;
 import io.millrace.kafka.protocol.ApiTable;
@@ -164,8 +164,7 @@ final class ProduceApis {
             batch,
             options,
             result -> {
-              if (result.error() != null
-                  && result.error().code() == ErrorCode.UNKNOWN_PRODUCER
+              if (result.status().code() == ErrorCode.UNKNOWN_PRODUCER
                   && unknownProducers.mayResume(
                       target.topic, target.partition, target.id, partition.leaderTerm())) {
                 partition.appendTrusted(batch, RESUME, respond);
@@ -181,16 +180,15 @@ final class ProduceApis {
       ByteBuffer batch,
       AppendResult result,
       Consumer<PartitionProduceResponse> done) {
-    PartitionError error = result.error();
     PartitionProduceResponse response =
-        error == null
-            ? toResult(target, ErrorCode.NONE, null)
-            : toResult(target, error.code(), error.message());
+        result.status() instanceof Failure error
+            ? toResult(target, error.code(), error.message())
+            : toResult(target, ErrorCode.NONE, null);
     response.setBaseOffset(result.baseOffset()).setLogStartOffset(partition.logStartOffset());
-    if (error != null && error.code() == ErrorCode.INVALID_BATCH) {
+    if (result.status().code() == ErrorCode.INVALID_BATCH) {
       target.recordErrors.add(response, batch, partition.rules().limits());
     }
-    if (error != null || appendTime(batch) == BatchHeader.NO_TIMESTAMP) {
+    if (!result.status().isOk() || appendTime(batch) == BatchHeader.NO_TIMESTAMP) {
       done.accept(response);
     } else if (result.duplicate()) {
       broker

@@ -4,8 +4,8 @@ import static java.util.concurrent.CompletableFuture.completedFuture;
 
 import io.millrace.auth.Permission;
 import io.millrace.broker.BrokerServices;
-import io.millrace.broker.cluster.metadata.MetadataRaftGroup;
 import io.millrace.broker.cluster.metadata.MetadataState;
+import io.millrace.broker.cluster.metadata.RaftGroupId;
 import io.millrace.broker.common.Futures;
 import io.millrace.broker.config.HostPort;
 import io.millrace.kafka.protocol.ApiTable;
@@ -80,7 +80,7 @@ final class QuorumApi {
       if (address != null) {
         var listener =
             new DescribeQuorumResponseData.Listener()
-                .setName(KafkaListener.securityProtocol(broker));
+                .setName(KafkaSettings.securityProtocol(broker));
         node.listeners().add(listener.setHost(address.host()).setPort(address.port()));
       }
       response.nodes().add(node);
@@ -126,7 +126,7 @@ final class QuorumApi {
 
   private static ReplicaStatus metadataReplica(List<ReplicaStatus> replicas) {
     return replicas.stream()
-        .filter(replica -> replica.getGroup().equals(MetadataRaftGroup.NAME))
+        .filter(replica -> replica.getGroup().equals(RaftGroupId.METADATA_NAME))
         .findAny()
         .orElse(ReplicaStatus.getDefaultInstance());
   }

@@ -7,13 +7,13 @@ import io.millrace.broker.BrokerServices;
 import io.millrace.broker.cluster.Deadlines;
 import io.millrace.broker.cluster.Placement;
 import io.millrace.broker.cluster.controller.LeaderBalancePlanner;
-import io.millrace.broker.cluster.controller.LeaderMover;
 import io.millrace.broker.cluster.metadata.MetadataCommands;
 import io.millrace.broker.cluster.metadata.MetadataState;
 import io.millrace.broker.cluster.metadata.PartitionEntry;
 import io.millrace.broker.cluster.metadata.RaftGroupId;
 import io.millrace.broker.cluster.metadata.ReplicaEntry;
 import io.millrace.broker.cluster.metadata.TopicEntry;
+import io.millrace.broker.common.Failure;
 import io.millrace.broker.partition.Partition;
 import io.millrace.kafka.protocol.ApiTable;
 import io.millrace.kafka.protocol.KafkaRequest;
@@ -297,12 +297,11 @@ record ReplicaApis(BrokerServices broker) {
     return broker
         .leaderMover()
         .move(new LeaderBalancePlanner.Move(id, current, preferred))
-        .exceptionally(
-            failure -> new LeaderMover.Result(false, "broker " + current + " did not respond"))
+        .exceptionally(failure -> Failure.rejected("broker " + current + " did not respond"))
         .thenCompose(
             transfer -> {
-              if (!transfer.started()) {
-                throw Errors.PREFERRED_LEADER_NOT_AVAILABLE.exception(transfer.reason());
+              if (transfer instanceof Failure error) {
+                throw Errors.PREFERRED_LEADER_NOT_AVAILABLE.exception(error.message());
               }
               return broker.metadata().await(() -> leader.getAsInt() == preferred, deadline);
             })

@@ -1,8 +1,7 @@
 package io.millrace.queue;
 
 import io.millrace.broker.common.RejectedException;
-import io.millrace.broker.partition.PartitionError;
-import io.millrace.broker.partition.Status;
+import io.millrace.broker.common.Status;
 import io.millrace.common.ErrorCode;
 import io.millrace.queue.message.Change;
 import io.millrace.queue.message.QueueEntry;
@@ -34,7 +33,7 @@ final class ChangeBatcher {
   private final Log log;
   private final long queueId;
   private final QueueThread thread;
-  private final Consumer<PartitionError> onResult;
+  private final Consumer<Status> onResult;
   private final Deque<Change> pending = new ArrayDeque<>();
   private final Deque<Waiter> waiters = new ArrayDeque<>();
 
@@ -50,9 +49,9 @@ final class ChangeBatcher {
   /**
    * Creates a batcher.
    *
-   * @param onResult receives null after each commit, or the error that ends replication
+   * @param onResult receives OK after each commit, or the error that ends replication
    */
-  ChangeBatcher(Log log, long queueId, QueueThread thread, Consumer<PartitionError> onResult) {
+  ChangeBatcher(Log log, long queueId, QueueThread thread, Consumer<Status> onResult) {
     this.log = log;
     this.queueId = queueId;
     this.thread = thread;
@@ -141,23 +140,23 @@ final class ChangeBatcher {
       inFlight = true;
       log.append(
           entry.setQueueId(queueId).build(),
-          status -> thread.execute(() -> complete(entry, status.errorOrNull())));
+          status -> thread.execute(() -> complete(entry, status)));
     }
   }
 
-  private void complete(QueueEntry.Builder entry, PartitionError error) {
-    if (error != null && error.code() == ErrorCode.THROTTLED) {
+  private void complete(QueueEntry.Builder entry, Status status) {
+    if (status.code() == ErrorCode.THROTTLED) {
       thread.schedule(THROTTLED_RETRY_MILLIS, () -> append(entry));
       return;
     }
-    if (error == null) {
+    if (status.isOk()) {
       inFlight = false;
       committed += entry.getChangesCount();
       while (!waiters.isEmpty() && waiters.peek().changeCount() <= committed) {
         waiters.remove().committed().complete(null);
       }
     }
-    onResult.accept(error);
+    onResult.accept(status);
   }
 
   /** Stops proposing, and fails the waiting requests with an unknown outcome. */

@@ -198,9 +198,7 @@ record DeadLetterWriter(
     partition.appendTrusted(batch, AppendOptions.NONE, appended::complete);
     return appended.thenApply(
         result -> {
-          if (result.error() != null) {
-            throw new MillraceException(result.error().code(), result.error().message());
-          }
+          result.status().throwIfFailed();
           return DeadLetterResponse.getDefaultInstance();
         });
   }

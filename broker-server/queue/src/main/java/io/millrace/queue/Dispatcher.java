@@ -2,20 +2,19 @@ package io.millrace.queue;
 
 import com.google.protobuf.ByteString;
 import io.millrace.broker.common.Account;
+import io.millrace.broker.common.Failure;
 import io.millrace.broker.common.FatalErrorHandler;
 import io.millrace.broker.common.Platform;
 import io.millrace.broker.common.RejectedException;
 import io.millrace.broker.common.SharedBudget;
+import io.millrace.broker.common.Status;
 import io.millrace.broker.limit.Quota;
 import io.millrace.broker.partition.Partition;
-import io.millrace.broker.partition.PartitionError;
 import io.millrace.broker.partition.growth.BarrierHold;
 import io.millrace.common.ErrorCode;
 import io.millrace.protocol.batch.ControlType;
 import io.millrace.protocol.batch.InvalidBatchException;
-import io.millrace.protocol.frame.Errors;
 import io.millrace.protocol.message.BareResponse;
-import io.millrace.protocol.message.ErrorInfo;
 import io.millrace.protocol.message.OffsetRange;
 import io.millrace.protocol.message.QueueDescribeResponse;
 import io.millrace.protocol.message.QueueInfo;
@@ -113,7 +112,7 @@ final class Dispatcher implements PartitionChooser.Candidate {
   private DedupWindow dedup;
   private BarrierHold barrier;
   private Future<?> timer = CompletableFuture.completedFuture(null);
-  private PartitionError closeReason;
+  private Failure closeReason;
   private long openHighWatermark;
   private long bitmapBytes;
   private boolean indexFull;
@@ -172,8 +171,8 @@ final class Dispatcher implements PartitionChooser.Candidate {
     return Math.max(partition.logStartOffset(), Math.min(offset, partition.lastStableOffset()));
   }
 
-  private void replicated(PartitionError error) {
-    if (error != null) {
+  private void replicated(Status status) {
+    if (status instanceof Failure error) {
       close(error);
     } else if (engine == null) {
       guarded(this::load);
@@ -581,13 +580,13 @@ final class Dispatcher implements PartitionChooser.Candidate {
         .confirmLeader(term)
         .thenCompose(
             status ->
-                status instanceof PartitionError error
+                status instanceof Failure error
                     ? CompletableFuture.failedFuture(
                         new RejectedException(error.code(), error.message()))
                     : result);
   }
 
-  ErrorInfo settle(Settlement settlement) {
+  Status settle(Settlement settlement) {
     if (settlement.getAction() == SettleAction.SETTLE_RELEASE
         && settlement.getOffsetsCount() == 0) {
       allPolls().stream()
@@ -602,9 +601,9 @@ final class Dispatcher implements PartitionChooser.Candidate {
     }
     try {
       engine.settle(settlement);
-      return ErrorInfo.getDefaultInstance();
+      return Status.OK;
     } catch (RejectedException e) {
-      return Errors.info(e);
+      return new Failure(e.code(), e.text());
     }
   }
 
@@ -724,14 +723,14 @@ final class Dispatcher implements PartitionChooser.Candidate {
     } else {
       LOG.error("Restarting {}", this, e);
     }
-    close(new PartitionError(ErrorCode.NOT_READY, e.toString()));
+    close(new Failure(ErrorCode.NOT_READY, e.toString()));
   }
 
   boolean isRunningIn(long leaderTerm) {
     return closeReason == null && term == leaderTerm;
   }
 
-  void close(PartitionError reason) {
+  void close(Failure reason) {
     if (closeReason != null) {
       return;
     }

@@ -4,12 +4,12 @@ import com.google.protobuf.ByteString;
 import com.google.protobuf.InvalidProtocolBufferException;
 import com.google.protobuf.Parser;
 import io.millrace.broker.cluster.metadata.MetadataState;
+import io.millrace.broker.common.Failure;
 import io.millrace.broker.common.RejectedException;
+import io.millrace.broker.common.Status;
 import io.millrace.broker.limit.Quota;
 import io.millrace.broker.partition.Partition;
-import io.millrace.broker.partition.PartitionError;
 import io.millrace.broker.partition.PartitionExtension;
-import io.millrace.broker.partition.Status;
 import io.millrace.common.ErrorCode;
 import io.millrace.protocol.batch.ControlType;
 import io.millrace.protocol.message.QueueInfo;
@@ -225,7 +225,7 @@ final class PartitionQueues implements PartitionExtension {
     long term = partition.leaderTerm();
     Status leading = partition.checkLeader();
     MetadataState metadata = service.metadata.state();
-    if (leading instanceof PartitionError notLeader) {
+    if (leading instanceof Failure notLeader) {
       dispatchers.keySet().forEach(id -> stopDispatcher(id, notLeader));
     } else if (term != 0 && metadata.index() >= minMetadataIndex) {
       Map<Long, QueueInfo> defined = definitions(metadata);
@@ -241,8 +241,7 @@ final class PartitionQueues implements PartitionExtension {
   private void ensureRunning(QueueInfo queue, long term) {
     Dispatcher current = dispatchers.get(queue.getId());
     if (current == null || !current.isRunningIn(term)) {
-      stopDispatcher(
-          queue.getId(), new PartitionError(ErrorCode.NOT_READY, "a new term has begun"));
+      stopDispatcher(queue.getId(), new Failure(ErrorCode.NOT_READY, "a new term has begun"));
       Dispatcher dispatcher = new Dispatcher(queue, service, this, term);
       dispatchers.put(queue.getId(), dispatcher);
       dispatcher.start();
@@ -252,12 +251,12 @@ final class PartitionQueues implements PartitionExtension {
   }
 
   private void delete(long id, long metadataIndex, long term) {
-    stopDispatcher(id, new PartitionError(ErrorCode.UNKNOWN_QUEUE, "the queue was deleted"));
+    stopDispatcher(id, new Failure(ErrorCode.UNKNOWN_QUEUE, "the queue was deleted"));
     var entry = QueueEntry.newBuilder().setQueueId(id).setDeletedAsOf(metadataIndex).build();
     partition.appendExtensionEntry(ControlType.QUEUE, entry, term, result -> reconcileLater());
   }
 
-  private void stopDispatcher(long id, PartitionError reason) {
+  private void stopDispatcher(long id, Failure reason) {
     Dispatcher dispatcher = dispatchers.remove(id);
     if (dispatcher != null) {
       dispatcher.close(reason);
@@ -283,7 +282,7 @@ final class PartitionQueues implements PartitionExtension {
 
   /** Returns a dispatcher that can serve requests, or throws {@link RejectedException}. */
   Dispatcher dispatcher(QueueInfo queue) {
-    if (partition.checkQuorumContact() instanceof PartitionError error) {
+    if (partition.checkQuorumContact() instanceof Failure error) {
       throw new RejectedException(error.code(), error.message());
     }
     Dispatcher dispatcher = dispatchers.get(queue.getId());

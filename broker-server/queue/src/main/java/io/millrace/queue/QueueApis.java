@@ -14,6 +14,7 @@ import io.millrace.broker.cluster.metadata.TopicSettingsRules;
 import io.millrace.broker.common.EventLog;
 import io.millrace.broker.common.Platform;
 import io.millrace.broker.common.RejectedException;
+import io.millrace.broker.common.Status;
 import io.millrace.broker.common.Uuids;
 import io.millrace.common.ErrorCode;
 import io.millrace.common.QueueHeaders;
@@ -21,7 +22,6 @@ import io.millrace.protocol.frame.ApiKind;
 import io.millrace.protocol.frame.Errors;
 import io.millrace.protocol.message.BareResponse;
 import io.millrace.protocol.message.DeadLetterRequest;
-import io.millrace.protocol.message.ErrorInfo;
 import io.millrace.protocol.message.OffsetRange;
 import io.millrace.protocol.message.QueueAlterRequest;
 import io.millrace.protocol.message.QueueCreateRequest;
@@ -345,6 +345,7 @@ public record QueueApis(
         () ->
             responder.respondWhenDone(
                 settleAll(queue, header.getSettlementsList())
+                    .thenApply(results -> results.stream().map(Status::toInfo).toList())
                     .thenApply(
                         errors -> QueueSettleResponse.newBuilder().addAllResults(errors).build())));
   }
@@ -353,19 +354,15 @@ public record QueueApis(
    * Like QUEUE_SETTLE, for well-formed settlements of another listener. They take effect before any
    * later call.
    *
-   * @return an error for each settlement, with the code 0 for success
+   * @return the status of each settlement
    */
-  public CompletableFuture<List<ErrorInfo>> settle(QueueInfo queue, List<Settlement> settlements) {
+  public CompletableFuture<List<Status>> settle(QueueInfo queue, List<Settlement> settlements) {
     return CompletableFuture.completedFuture(settlements)
         .thenComposeAsync(all -> settleAll(queue, all), threadOf(queue));
   }
 
-  /**
-   * Makes a lease expire now, in a partition that this broker leads.
-   *
-   * @return the error, with the code 0 for success
-   */
-  public CompletableFuture<ErrorInfo> expireLease(QueueInfo queue, int partition, long lease) {
+  /** Makes a lease expire now, in a partition that this broker leads. */
+  public CompletableFuture<Status> expireLease(QueueInfo queue, int partition, long lease) {
     Settlement withoutTime =
         Settlement.newBuilder()
             .setLease(lease)
@@ -376,14 +373,13 @@ public record QueueApis(
         .exceptionally(QueueApis::rejectionOf);
   }
 
-  private CompletableFuture<List<ErrorInfo>> settleAll(
-      QueueInfo queue, List<Settlement> settlements) {
+  private CompletableFuture<List<Status>> settleAll(QueueInfo queue, List<Settlement> settlements) {
     var results = settlements.stream().map(each -> settle(queue, each)).toList();
     return CompletableFuture.allOf(results.toArray(CompletableFuture<?>[]::new))
         .thenApply(done -> results.stream().map(CompletableFuture::join).toList());
   }
 
-  private CompletableFuture<ErrorInfo> settle(QueueInfo queue, Settlement settlement) {
+  private CompletableFuture<Status> settle(QueueInfo queue, Settlement settlement) {
     return CompletableFuture.completedFuture(settlement)
         .thenAccept(QueueApis::checkDuration)
         .thenCompose(
@@ -395,8 +391,8 @@ public record QueueApis(
   }
 
   /** Returns the error of a rejected operation. Any other failure is a bug and is rethrown. */
-  private static ErrorInfo rejectionOf(Throwable failure) {
-    return Errors.info(failure);
+  private static Status rejectionOf(Throwable failure) {
+    return Status.of(Errors.info(failure));
   }
 
   /** Checks that a settlement is well-formed, and returns the number of records that it lists. */

@@ -46,11 +46,8 @@ final class QueueDefinitions {
     String name = request.getQueue();
     String topic = request.getTopic();
     String group = QueueNames.groupOf(name);
-    String invalidName =
-        GroupNames.validate(name.equals(QueueNames.of(group, topic)) ? group : name);
-    if (invalidName != null) {
-      throw new RejectedException(ErrorCode.INVALID_GROUP_NAME, "%s", invalidName);
-    }
+
+    GroupNames.validate(name.equals(QueueNames.of(group, topic)) ? group : name).throwIfFailed();
     Queues.checkConflicts(state, name, topic);
 
     QueueSettings settings = withDefaults(request.getSettings());

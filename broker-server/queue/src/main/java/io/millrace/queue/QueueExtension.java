@@ -13,17 +13,6 @@ import java.util.Optional;
 /** Wires the queues' requests, partition state and metrics into a broker. */
 public final class QueueExtension implements Extension {
 
-  static final ConfigKey<Long> MEMORY_BYTES =
-      ConfigKey.stateMemory(
-          "queue.memory.bytes", "the leased, retrying and dead records of queues");
-  static final ConfigKey<Long> INDEX_MEMORY_BYTES =
-      new ConfigKey<>(
-          "queue.index.memory.bytes",
-          ConfigKey.size(1),
-          config -> 48L << 20,
-          "Approximate native memory for the index of all queues. The rest of the"
-              + " index is on disk. Default: 48 MiB.");
-
   private QueueService queues;
   private QueueApis apis;
 
@@ -34,7 +23,7 @@ public final class QueueExtension implements Extension {
 
   @Override
   public List<ConfigKey<?>> settings() {
-    return List.of(MEMORY_BYTES, INDEX_MEMORY_BYTES);
+    return List.of(QueueService.MEMORY_BYTES, QueueService.INDEX_MEMORY_BYTES);
   }
 
   @Override

@@ -4,20 +4,18 @@ import io.millrace.broker.BrokerServices;
 import io.millrace.broker.cluster.MetadataService;
 import io.millrace.broker.cluster.metadata.MetadataState;
 import io.millrace.broker.common.Platform;
-import io.millrace.broker.common.RejectedException;
 import io.millrace.broker.common.SharedBudget;
 import io.millrace.broker.common.Uuids;
 import io.millrace.broker.config.BrokerConfig;
+import io.millrace.broker.config.ConfigKey;
 import io.millrace.broker.datadir.DataLayout;
 import io.millrace.broker.limit.Limit;
 import io.millrace.broker.limit.Quota;
 import io.millrace.broker.partition.Partition;
 import io.millrace.broker.partition.PartitionLookup;
 import io.millrace.broker.time.ClusterClock;
-import io.millrace.common.ErrorCode;
 import io.millrace.protocol.batch.BatchPermit;
 import io.millrace.protocol.batch.ControlType;
-import io.millrace.protocol.message.ErrorInfo;
 import io.millrace.protocol.message.QueueInfo;
 import io.millrace.protocol.message.QueuePartitionStats;
 import io.millrace.protocol.message.ReachedLimit;
@@ -35,6 +33,17 @@ import java.util.stream.Stream;
  */
 public final class QueueService implements AutoCloseable {
 
+  static final ConfigKey<Long> MEMORY_BYTES =
+      ConfigKey.stateMemory(
+          "queue.memory.bytes", "the leased, retrying and dead records of queues");
+  static final ConfigKey<Long> INDEX_MEMORY_BYTES =
+      new ConfigKey<>(
+          "queue.index.memory.bytes",
+          ConfigKey.size(1),
+          config -> 48L << 20,
+          "Approximate native memory for the index of all queues. The rest of the"
+              + " index is on disk. Default: 48 MiB.");
+
   /** The statistics of one queue in one partition. */
   public record Stats(String queue, String topic, QueuePartitionStats stats) {}
 
@@ -48,7 +57,7 @@ public final class QueueService implements AutoCloseable {
   private static final Limit MEMORY =
       new Limit(
           "bytes of leased, retrying and dead records of queues",
-          QueueExtension.MEMORY_BYTES,
+          MEMORY_BYTES,
           "Let the consumers finish them, purge queues");
 
   final MetadataService metadata;
@@ -95,7 +104,7 @@ public final class QueueService implements AutoCloseable {
     memory = new Quota(MEMORY, maxMemoryBytes - setAside, broker.leaders()::leaderCount);
     // max.partitions also limits the replicas when each is counted once for every queue.
     guaranteedBytes = setAside / config.get(BrokerConfig.MAX_PARTITIONS);
-    store = new IndexStore(indexDirectory, config.get(QueueExtension.INDEX_MEMORY_BYTES));
+    store = new IndexStore(indexDirectory, config.get(INDEX_MEMORY_BYTES));
     deadLetters = new DeadLetterWriter(metadata, partitions, broker.leaderCaller());
     int count = Math.min(MAX_THREADS, Platform.current().processors());
     threads = Stream.generate(() -> new QueueThread(broker.executors())).limit(count).toList();
@@ -195,8 +204,7 @@ public final class QueueService implements AutoCloseable {
     UUID topicId = Uuids.of(queue.getTopicId());
     Partition partition = partitions.find(topicId, number);
     if (partition == null) {
-      ErrorInfo error = partitions.explainMissing(topicId, number);
-      throw new RejectedException(ErrorCode.of(error.getCode()), error.getText());
+      throw partitions.explainMissing(topicId, number).toException();
     }
     return ((PartitionQueues) partition.extension(ControlType.QUEUE)).dispatcher(queue);
   }

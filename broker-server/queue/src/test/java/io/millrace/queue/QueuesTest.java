@@ -14,6 +14,7 @@ import io.millrace.broker.cluster.metadata.MetadataCommands;
 import io.millrace.broker.cluster.metadata.MetadataLimits;
 import io.millrace.broker.cluster.metadata.MetadataResults;
 import io.millrace.broker.cluster.metadata.MetadataState;
+import io.millrace.broker.cluster.metadata.MetadataTransitions;
 import io.millrace.broker.common.Uuids;
 import io.millrace.common.ErrorCode;
 import io.millrace.protocol.message.CleanupPolicy;
@@ -176,7 +177,7 @@ class QueuesTest {
   /** Checks the limits as the metadata leader does, and passes the state through a checkpoint. */
   private MetadataResult commit(MetadataCommand command) {
     new MetadataLimits(() -> state).reserve(command);
-    MetadataState.Step step = state.apply(state.index() + 1, command);
+    MetadataState.Step step = MetadataTransitions.apply(state, state.index() + 1, command);
     state = state.restore(step.state().image());
     assertThat(state).isEqualTo(step.state());
     return step.result();

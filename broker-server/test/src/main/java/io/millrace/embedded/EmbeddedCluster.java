@@ -16,7 +16,7 @@ import io.millrace.broker.peer.NetworkFaults.Flow;
 import io.millrace.broker.replica.BrokerStorage;
 import io.millrace.common.ErrorCode;
 import io.millrace.http.HttpListener;
-import io.millrace.kafka.KafkaListener;
+import io.millrace.kafka.KafkaSettings;
 import io.millrace.protocol.message.CreateTopicRequest;
 import io.millrace.protocol.message.ErrorInfo;
 import io.millrace.protocol.message.MetadataRequest;
@@ -169,7 +169,7 @@ public final class EmbeddedCluster implements AutoCloseable {
 
     /** Like {@link #ports}, for Kafka clients. It implies {@link #kafka}. */
     public Builder kafkaPorts(int... ports) {
-      return fixPorts(KafkaListener.LISTEN.name(), ports);
+      return fixPorts(KafkaSettings.LISTEN.name(), ports);
     }
 
     private Builder fixPorts(String key, int... ports) {

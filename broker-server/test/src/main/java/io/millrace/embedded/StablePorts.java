@@ -5,7 +5,7 @@ import io.millrace.broker.config.BrokerConfig;
 import io.millrace.broker.config.ConfigKey;
 import io.millrace.broker.config.HostPort;
 import io.millrace.http.HttpListener;
-import io.millrace.kafka.KafkaListener;
+import io.millrace.kafka.KafkaSettings;
 import java.io.IOException;
 import java.net.InetSocketAddress;
 import java.net.Socket;
@@ -35,7 +35,7 @@ final class StablePorts implements AutoCloseable {
       var bound = new HostPort(config.get(BrokerConfig.LISTEN).host(), broker.address().getPort());
       addresses.put(new Port(id, BrokerConfig.LISTEN.name()), bound.resolve());
     }
-    for (ConfigKey<HostPort> setting : List.of(KafkaListener.LISTEN, HttpListener.LISTEN)) {
+    for (ConfigKey<HostPort> setting : List.of(KafkaSettings.LISTEN, HttpListener.LISTEN)) {
       if (broker.address(setting) != null) {
         addresses.put(new Port(id, setting.name()), broker.address(setting));
       }

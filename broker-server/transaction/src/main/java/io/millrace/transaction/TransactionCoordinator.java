@@ -18,7 +18,9 @@ import static java.util.concurrent.CompletableFuture.completedFuture;
 import static java.util.concurrent.CompletableFuture.failedFuture;
 
 import io.millrace.broker.cluster.metadata.PartitionKey;
+import io.millrace.broker.common.Failure;
 import io.millrace.broker.common.FatalErrorHandler;
+import io.millrace.broker.common.Status;
 import io.millrace.broker.limit.Quota;
 import io.millrace.broker.state.GroupNames;
 import io.millrace.common.ErrorCode;
@@ -176,9 +178,8 @@ public final class TransactionCoordinator {
    */
   public CompletableFuture<TransactionState> init(
       TransactionRef sender, int timeoutMillis, long instance, Client client) {
-    String problem = validateId(sender.getId());
-    if (problem != null) {
-      return failedFuture(error(MALFORMED_REQUEST, "%s", problem));
+    if (validateId(sender.getId()) instanceof Failure problem) {
+      return failedFuture(error(MALFORMED_REQUEST, "%s", problem.message()));
     }
     if (timeoutMillis < 1 || timeoutMillis > MAX_TIMEOUT_MILLIS) {
       String message = "the transaction timeout is %s ms; set it to between 1 and %s";
@@ -187,10 +188,12 @@ public final class TransactionCoordinator {
     return enqueue(sender.getId(), () -> initNow(sender, timeoutMillis, instance, client));
   }
 
-  /** Returns what is wrong with a transactional id, or null. The rules are those of a group id. */
-  static String validateId(String id) {
-    String problem = GroupNames.validateFreeForm(id);
-    return problem == null ? null : problem.replace("Group name", "The transactional id");
+  /** Checks a transactional id. The rules are those of a group id. */
+  static Status validateId(String id) {
+    return GroupNames.validateFreeForm(id) instanceof Failure error
+        ? new Failure(
+            MALFORMED_REQUEST, error.message().replace("Group name", "The transactional id"))
+        : Status.OK;
   }
 
   private CompletableFuture<TransactionState> initNow(

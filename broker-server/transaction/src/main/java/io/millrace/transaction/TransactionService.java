@@ -1,7 +1,6 @@
 package io.millrace.transaction;
 
 import io.millrace.broker.BrokerServices;
-import io.millrace.broker.api.PartitionMessages;
 import io.millrace.broker.api.PartitionWrites;
 import io.millrace.broker.cluster.CoordinatorRuntime;
 import io.millrace.broker.cluster.LeaderCaller;
@@ -19,9 +18,7 @@ import io.millrace.broker.io.DiskSpace;
 import io.millrace.broker.limit.Limit;
 import io.millrace.broker.limit.Quota;
 import io.millrace.broker.partition.Partition;
-import io.millrace.broker.partition.PartitionError;
 import io.millrace.broker.partition.PartitionId;
-import io.millrace.broker.partition.Status;
 import io.millrace.protocol.frame.ApiKind;
 import io.millrace.protocol.message.ErrorInfo;
 import io.millrace.protocol.message.OffsetFetchPartition;
@@ -269,7 +266,7 @@ public final class TransactionService implements CoordinatorRuntime.Coordinator 
           (partition, done) ->
               ((Participant) partition.transactions())
                   .end(request.getMarker())
-                  .thenAccept(status -> done.accept(toInfo(status)))
+                  .thenAccept(status -> done.accept(status.toInfo()))
                   .whenComplete(FatalErrorHandler::reportIfError),
           Function.identity());
     }
@@ -277,12 +274,6 @@ public final class TransactionService implements CoordinatorRuntime.Coordinator 
         .results()
         .thenApply(
             results -> TransactionMarkerResponse.newBuilder().addAllResults(results).build());
-  }
-
-  private static ErrorInfo toInfo(Status status) {
-    return status instanceof PartitionError error
-        ? PartitionMessages.toInfo(error)
-        : ErrorInfo.getDefaultInstance();
   }
 
   // Enlisting

@@ -158,10 +158,7 @@ class BrokerMainIT {
 
   @Test
   void haltsWhenDirectMemoryIsExhausted() throws Exception {
-    Process broker =
-        start(
-            "--config",
-            config(0, "max.frame.bytes=128MiB", "fetch.response.bytes=128MiB").toString());
+    Process broker = start("--config", config(0, "max.frame.bytes=128MiB").toString());
     try (RawClient client = new RawClient(awaitReady(broker))) {
       client.hello();
       ByteBuf prefix =

@@ -3,8 +3,8 @@ package io.millrace.transaction;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
-import io.millrace.broker.partition.PartitionError;
-import io.millrace.broker.partition.Status;
+import io.millrace.broker.common.Failure;
+import io.millrace.broker.common.Status;
 import io.millrace.cluster.replication.FormerLeader;
 import io.millrace.common.ErrorCode;
 import io.millrace.embedded.ClusterFixture;
@@ -33,8 +33,7 @@ class ParticipantIT {
 
       assertThat(endUnknownTransaction(leader))
           .isInstanceOfSatisfying(
-              PartitionError.class,
-              error -> assertThat(error.code()).isEqualTo(ErrorCode.NOT_READY));
+              Failure.class, error -> assertThat(error.code()).isEqualTo(ErrorCode.NOT_READY));
       leader.assertBelievesItLeads();
     }
   }

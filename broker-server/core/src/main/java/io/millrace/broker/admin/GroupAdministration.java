@@ -250,7 +250,7 @@ public record GroupAdministration(
       throw RejectedException.unknownTopic(target.getTopic());
     }
     if (topic.partition(target.getPartition()) == null) {
-      throw Errors.exception(local.partitions().explainMissing(topic.id(), target.getPartition()));
+      throw local.partitions().explainMissing(topic.id(), target.getPartition()).toException();
     }
     return new PartitionKey(topic.id(), target.getPartition());
   }

@@ -6,6 +6,8 @@ import io.millrace.broker.cluster.controller.LeaderMover;
 import io.millrace.broker.cluster.controller.LedRaftGroups;
 import io.millrace.broker.cluster.metadata.RaftGroupId;
 import io.millrace.broker.cluster.metadata.RaftMember;
+import io.millrace.broker.common.Failure;
+import io.millrace.broker.common.Status;
 import io.millrace.broker.partition.Partition;
 import io.millrace.broker.partition.PartitionLookup;
 import io.millrace.broker.peer.PeerClient;
@@ -14,6 +16,7 @@ import io.millrace.broker.raft.Replica;
 import io.millrace.broker.raft.transport.PeerIds;
 import io.millrace.broker.replica.ReplicaManager;
 import io.millrace.broker.replica.repair.NetworkRepairPeers;
+import io.millrace.common.ErrorCode;
 import io.millrace.protocol.message.ReplicaStateResponse;
 import java.util.Collection;
 import java.util.List;
@@ -126,21 +129,12 @@ public final class LocalRaftGroups implements LedRaftGroups {
   }
 
   @Override
-  public CompletableFuture<String> change(
+  public CompletableFuture<Status> change(
       RaftGroupId key, Collection<RaftMember> voters, Collection<RaftMember> learners) {
-    CompletableFuture<String> outcome = new CompletableFuture<>();
     Replica replica = replicas.running(key.raftGroupName());
-    if (replica == null) {
-      outcome.complete("the replica has stopped");
-    } else {
-      replica
-          .members()
-          .change(
-              peers(voters),
-              peers(learners),
-              failure -> outcome.complete(failure == null ? "" : failure));
-    }
-    return outcome;
+    return replica == null
+        ? CompletableFuture.completedFuture(Failure.rejected("the replica has stopped"))
+        : replica.members().change(peers(voters), peers(learners));
   }
 
   @Override
@@ -158,23 +152,17 @@ public final class LocalRaftGroups implements LedRaftGroups {
   }
 
   @Override
-  public CompletableFuture<String> moveLeader(RaftGroupId key, int toBroker) {
+  public CompletableFuture<Status> moveLeader(RaftGroupId key, int toBroker) {
     if (!key.isMetadata()) {
       return mover
-          .move(
-              new LeaderBalancePlanner.Move(
-                  new RaftGroupId(key.topicId(), key.partition()), brokerId, toBroker))
-          .handle(
-              (response, failure) ->
-                  failure != null
-                      ? String.valueOf(failure)
-                      : response.started() ? "" : response.reason());
+          .move(new LeaderBalancePlanner.Move(key, brokerId, toBroker))
+          .exceptionally(e -> new Failure(ErrorCode.OUTCOME_UNKNOWN, String.valueOf(e)));
     }
     Replica replica = replicas.running(key.raftGroupName());
     return CompletableFuture.completedFuture(
         replica != null && replica.transferLeadership(toBroker)
-            ? ""
-            : "the metadata group rejected the transfer");
+            ? Status.OK
+            : Failure.rejected("the metadata group rejected the transfer"));
   }
 
   @Override

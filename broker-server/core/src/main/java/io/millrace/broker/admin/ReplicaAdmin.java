@@ -259,9 +259,9 @@ public final class ReplicaAdmin {
     try {
       long startNanos = Platform.current().nanoTime();
       while (!(leadsMetadataAlone() && metadataGroup.isReady())) {
-        Replica replica = replicas.running(MetadataRaftGroup.NAME);
+        Replica replica = replicas.running(RaftGroupId.METADATA_NAME);
         if (replica == null) {
-          replicas.forceStart(MetadataRaftGroup.NAME);
+          replicas.forceStart(RaftGroupId.METADATA_NAME);
         } else {
           replica.becomeOnlyMember();
         }
@@ -279,7 +279,7 @@ public final class ReplicaAdmin {
   }
 
   private boolean leadsMetadataAlone() {
-    Replica replica = replicas.running(MetadataRaftGroup.NAME);
+    Replica replica = replicas.running(RaftGroupId.METADATA_NAME);
     RaftGroupMembers members = replica == null ? null : replica.groupMembers();
     return members != null && members.voters().size() == 1;
   }
@@ -287,9 +287,7 @@ public final class ReplicaAdmin {
   private void submit(MetadataCommand command) {
     MetadataResult result =
         Platform.current().join(metadata.submit(command, COMMAND_TIMEOUT_MILLIS));
-    if (!MetadataResults.isDone(result)) {
-      throw new MillraceException(MetadataResults.code(result), result.getErrorText());
-    }
+    MetadataResults.status(result).throwIfFailed();
   }
 
   /** Returns the state of each reachable replica on another broker, ordered by broker id. */

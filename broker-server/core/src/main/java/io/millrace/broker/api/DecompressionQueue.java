@@ -1,10 +1,10 @@
 package io.millrace.broker.api;
 
 import io.millrace.broker.common.ByteBudget;
+import io.millrace.broker.common.Failure;
 import io.millrace.broker.partition.AppendOptions;
 import io.millrace.broker.partition.AppendResult;
 import io.millrace.broker.partition.Partition;
-import io.millrace.broker.partition.PartitionError;
 import io.millrace.common.ErrorCode;
 import io.millrace.protocol.batch.BatchHeader;
 import java.nio.ByteBuffer;
@@ -52,7 +52,7 @@ public final class DecompressionQueue {
       Consumer<AppendResult> done) {
     if (!submit(connection, batch, () -> partition.append(batch, options, done))) {
       String message = "too many compressed batches are waiting for validation; retry later";
-      done.accept(AppendResult.failed(new PartitionError(ErrorCode.THROTTLED, message)));
+      done.accept(AppendResult.failed(new Failure(ErrorCode.THROTTLED, message)));
     }
   }
 

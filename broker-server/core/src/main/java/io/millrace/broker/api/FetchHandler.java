@@ -1,11 +1,11 @@
 package io.millrace.broker.api;
 
+import io.millrace.broker.common.Failure;
 import io.millrace.broker.common.RejectedException;
 import io.millrace.broker.fetch.FetchCoordinator;
 import io.millrace.broker.fetch.FetchParams;
 import io.millrace.broker.fetch.FetchedData;
 import io.millrace.broker.partition.Partition;
-import io.millrace.broker.partition.PartitionError;
 import io.millrace.broker.partition.PartitionLookup;
 import io.millrace.broker.partition.PartitionReader;
 import io.millrace.broker.partition.ReadResult;
@@ -123,11 +123,12 @@ public record FetchHandler(FetchCoordinator fetches, PartitionLookup partitions)
 
   private FetchResponse toResponse(FetchRequest request, FetchParams params, FetchedData data) {
     FetchResponse.Builder response = FetchResponse.newBuilder();
-    if (data.error() != null) {
+    if (!data.status().isOk()) {
       response.setContext(
           ResponseContext.newBuilder()
-              .setError(PartitionMessages.toInfo(data.error()))
-              .setThrottleMillis(data.error().code() == ErrorCode.THROTTLED ? THROTTLE_MILLIS : 0));
+              .setError(data.status().toInfo())
+              .setThrottleMillis(
+                  data.status().code() == ErrorCode.THROTTLED ? THROTTLE_MILLIS : 0));
     }
     for (int i = 0; i < data.results().size(); i++) {
 
@@ -147,12 +148,14 @@ public record FetchHandler(FetchCoordinator fetches, PartitionLookup partitions)
             .setSize(fetched.bytes());
     if (partition == null) {
       return result.setError(
-          PartitionMessages.notFound(partitions, request.getTopicId(), request.getPartition()));
+          PartitionMessages.notFound(partitions, request.getTopicId(), request.getPartition())
+              .toInfo());
     }
-    PartitionError error = fetched.error();
     // Withheld records must not look like a backlog, or the client would fetch without waiting.
     long end =
-        error == null ? partition.reader().endOffset(target.request()) : partition.readableEnd();
+        fetched.status().isOk()
+            ? partition.reader().endOffset(target.request())
+            : partition.readableEnd();
     long stable = partition.lastStableOffset();
     result
         .addAllAborted(fetched.skipped())
@@ -162,7 +165,7 @@ public record FetchHandler(FetchCoordinator fetches, PartitionLookup partitions)
         .setLastStableOffset(stable)
         .setHighWatermark(partition.highWatermark())
         .setLogStartOffset(partition.logStartOffset());
-    if (error == null) {
+    if (!(fetched.status() instanceof Failure error)) {
       return result;
     }
     String group = target.request().group();
@@ -177,6 +180,6 @@ public record FetchHandler(FetchCoordinator fetches, PartitionLookup partitions)
     } else if (error.code() == ErrorCode.CLAIM_FENCED || error.code() == ErrorCode.NOT_CLAIMED) {
       result.setFenceEpoch(partition.groups().fenceEpoch(group));
     }
-    return result.setError(PartitionMessages.toInfo(error));
+    return result.setError(error.toInfo());
   }
 }

@@ -11,15 +11,15 @@ import io.millrace.broker.cluster.metadata.MetadataPart;
 import io.millrace.broker.cluster.metadata.PartitionKey;
 import io.millrace.broker.cluster.metadata.TopicEntry;
 import io.millrace.broker.cluster.metadata.UsedPartitions;
+import io.millrace.broker.common.Failure;
 import io.millrace.broker.common.Futures;
 import io.millrace.broker.common.RejectedException;
+import io.millrace.broker.common.Status;
 import io.millrace.broker.common.Uuids;
 import io.millrace.broker.group.GroupService;
 import io.millrace.broker.group.Heartbeat;
 import io.millrace.broker.partition.Partition;
-import io.millrace.broker.partition.PartitionError;
 import io.millrace.broker.partition.PartitionLookup;
-import io.millrace.broker.partition.Status;
 import io.millrace.broker.state.GroupNames;
 import io.millrace.broker.time.ClusterClock;
 import io.millrace.common.DeadLetterNames;
@@ -111,7 +111,7 @@ public record GroupApis(
   private void heartbeat(RequestContext request, Responder responder) {
     GroupHeartbeatRequest header = request.header(GroupHeartbeatRequest.parser());
     checkName(header.getGroup());
-    rejectName(GroupNames.validate(header.getGroup()));
+    GroupNames.validate(header.getGroup()).throwIfFailed();
     Heartbeat.validate(header);
     var heartbeat =
         Heartbeat.of(header, request.connection().remote(), request.scope().user(), false);
@@ -360,15 +360,8 @@ public record GroupApis(
         .thenApplyAsync(leaders -> offsetsOfGroup(group, leaders), readers);
   }
 
-  /** A requested partition, with an error unless a majority has confirmed its local leader. */
-  private record Leader(
-      OffsetFetchPartition item, @Nullable Partition partition, @Nullable ErrorInfo error) {
-
-    static Leader of(OffsetFetchPartition item, Partition partition, Status confirmed) {
-      PartitionError error = confirmed.errorOrNull();
-      return new Leader(item, partition, error == null ? null : PartitionMessages.toInfo(error));
-    }
-  }
+  /** A requested partition, with a failure unless a majority has confirmed its local leader. */
+  private record Leader(OffsetFetchPartition item, @Nullable Partition partition, Status status) {}
 
   private CompletableFuture<Leader> confirmLeader(OffsetFetchPartition item) {
     var partition = PartitionMessages.find(partitions, item.getTopicId(), item.getPartition());
@@ -376,15 +369,15 @@ public record GroupApis(
       var error = PartitionMessages.notFound(partitions, item.getTopicId(), item.getPartition());
       return CompletableFuture.completedFuture(new Leader(item, null, error));
     }
-    return partition.confirmLeader().thenApply(status -> Leader.of(item, partition, status));
+    return partition.confirmLeader().thenApply(status -> new Leader(item, partition, status));
   }
 
   private OffsetFetchResponse offsetsOfGroup(String group, List<Leader> leaders) {
     OffsetFetchResponse.Builder response = OffsetFetchResponse.newBuilder();
     for (Leader leader : leaders) {
       response.addResults(
-          leader.error() != null
-              ? offsetError(leader.item(), leader.error())
+          leader.status() instanceof Failure error
+              ? offsetError(leader.item(), error.toInfo())
               : readOffsets(group, requireNonNull(leader.partition()), 0));
     }
     return response.build();
@@ -394,8 +387,8 @@ public record GroupApis(
       OffsetFetchRequest header, Scope scope, Leader leader) {
     OffsetFetchResponse.Builder response = OffsetFetchResponse.newBuilder();
     // Even an empty result needs a confirmed leader, because a stale one could miss groups.
-    if (leader.error() != null) {
-      return response.addResults(offsetError(leader.item(), leader.error())).build();
+    if (leader.status() instanceof Failure error) {
+      return response.addResults(offsetError(leader.item(), error.toInfo())).build();
     }
     Partition partition = requireNonNull(leader.partition());
     for (String group : partition.groups().namesAfter(header.getAfterGroup())) {
@@ -491,12 +484,6 @@ public record GroupApis(
           group,
           other.get().type());
     }
-    rejectName(GroupNames.validateFreeForm(group));
-  }
-
-  private static void rejectName(@Nullable String error) {
-    if (error != null) {
-      throw new RejectedException(ErrorCode.INVALID_GROUP_NAME, error);
-    }
+    GroupNames.validateFreeForm(group).throwIfFailed();
   }
 }

@@ -3,7 +3,9 @@ package io.millrace.broker.api;
 import static java.util.Objects.requireNonNull;
 
 import com.google.protobuf.ByteString;
+import io.millrace.broker.common.Failure;
 import io.millrace.broker.common.RejectedException;
+import io.millrace.broker.common.Status;
 import io.millrace.broker.config.HostPort;
 import io.millrace.broker.credentials.ClusterSecret;
 import io.millrace.broker.credentials.PeerCredentials;
@@ -207,12 +209,13 @@ public record HandshakeApis(
           self.id());
     }
     if (credentials.requiresTls()) {
-      String error =
+      Status status =
           certificateNames == null
-              ? "TLS is required between brokers. Set peer.tls.* on every broker"
+              ? Failure.rejected("TLS is required between brokers. Set peer.tls.* on every broker")
               : PeerTls.checkName(certificateNames, peer);
-      if (error != null) {
-        throw new RejectedException(ErrorCode.UNAUTHENTICATED, "Broker %d: %s", peer, error);
+      if (status instanceof Failure error) {
+        throw new RejectedException(
+            ErrorCode.UNAUTHENTICATED, "Broker %d: %s", peer, error.message());
       }
     }
   }

@@ -1,9 +1,9 @@
 package io.millrace.broker.api;
 
+import io.millrace.broker.common.Failure;
 import io.millrace.broker.common.Futures;
 import io.millrace.broker.partition.OffsetLookup;
 import io.millrace.broker.partition.Partition;
-import io.millrace.broker.partition.PartitionError;
 import io.millrace.broker.partition.PartitionLookup;
 import io.millrace.protocol.message.ListOffsetsPartition;
 import io.millrace.protocol.message.ListOffsetsRequest;
@@ -47,7 +47,8 @@ public record ListOffsetsHandler(PartitionLookup partitions, Executor readers, R
         ListOffsetsResult.newBuilder().setOffset(-1).setTimestamp(-1);
     result.setTopicId(query.getTopicId()).setPartition(query.getPartition());
     if (partition == null) {
-      var error = PartitionMessages.notFound(partitions, query.getTopicId(), query.getPartition());
+      var error =
+          PartitionMessages.notFound(partitions, query.getTopicId(), query.getPartition()).toInfo();
       return CompletableFuture.completedFuture(result.setError(error).build());
     }
     CompletableFuture<OffsetLookup.Result> lookup =
@@ -60,8 +61,8 @@ public record ListOffsetsHandler(PartitionLookup partitions, Executor readers, R
         };
     return lookup.thenApply(
         found -> {
-          if (found.status() instanceof PartitionError error) {
-            result.setError(PartitionMessages.toInfo(error));
+          if (found.status() instanceof Failure error) {
+            result.setError(error.toInfo());
           }
           return result
               .setOffset(found.offset())

@@ -3,13 +3,13 @@ package io.millrace.broker.api;
 import static java.util.Objects.requireNonNull;
 
 import com.google.protobuf.ByteString;
+import io.millrace.broker.common.Failure;
+import io.millrace.broker.common.Status;
 import io.millrace.broker.common.Uuids;
 import io.millrace.broker.partition.GroupOffsetManager;
 import io.millrace.broker.partition.GroupReply;
 import io.millrace.broker.partition.Partition;
-import io.millrace.broker.partition.PartitionError;
 import io.millrace.broker.partition.PartitionLookup;
-import io.millrace.broker.partition.Status;
 import io.millrace.broker.state.GroupNames;
 import io.millrace.broker.state.GroupOffsets;
 import io.millrace.broker.state.GroupOutcome;
@@ -17,17 +17,14 @@ import io.millrace.broker.state.ProcessedOffsets;
 import io.millrace.broker.state.message.ClaimCommand;
 import io.millrace.broker.state.message.CommitCommand;
 import io.millrace.common.ErrorCode;
-import io.millrace.protocol.frame.Errors;
 import io.millrace.protocol.message.ClaimPartition;
 import io.millrace.protocol.message.ClaimResult;
 import io.millrace.protocol.message.CommitPartition;
 import io.millrace.protocol.message.CommitResult;
 import io.millrace.protocol.message.DeleteRecordsPartition;
 import io.millrace.protocol.message.DeleteRecordsResult;
-import io.millrace.protocol.message.ErrorInfo;
 import io.millrace.protocol.message.GroupEraseRequest;
 import io.millrace.protocol.message.GroupEraseResult;
-import io.millrace.protocol.message.LeaderHint;
 import io.millrace.protocol.message.OffsetFetchResult;
 import io.millrace.protocol.message.OffsetRange;
 import java.util.List;
@@ -42,16 +39,6 @@ public final class PartitionMessages {
 
   private PartitionMessages() {}
 
-  /** Converts an error to its wire form. */
-  public static ErrorInfo toInfo(PartitionError error) {
-    ErrorInfo.Builder info = Errors.info(error.code(), error.message()).toBuilder();
-    if (error.leaderId() != 0 || error.leaderTerm() != 0) {
-      info.setLeader(
-          LeaderHint.newBuilder().setBrokerId(error.leaderId()).setTerm(error.leaderTerm()));
-    }
-    return info.build();
-  }
-
   /** Returns the local replica, or null if there is none or the topic id is malformed. */
   static @Nullable Partition find(PartitionLookup partitions, ByteString topicId, int partition) {
     UUID id = Uuids.orNull(topicId);
@@ -59,10 +46,10 @@ public final class PartitionMessages {
   }
 
   /** Returns the error for a partition that {@link #find} did not find. */
-  static ErrorInfo notFound(PartitionLookup partitions, ByteString topicId, int partition) {
+  static Failure notFound(PartitionLookup partitions, ByteString topicId, int partition) {
     UUID id = Uuids.orNull(topicId);
     return id == null
-        ? Errors.info(ErrorCode.UNKNOWN_TOPIC, "a topic id has 16 bytes, not " + topicId.size())
+        ? new Failure(ErrorCode.UNKNOWN_TOPIC, "a topic id has 16 bytes, not " + topicId.size())
         : partitions.explainMissing(id, partition);
   }
 
@@ -72,8 +59,8 @@ public final class PartitionMessages {
     result.setTopicId(partition.id().topicIdBytes()).setPartition(partition.id().partition());
     Consumer<Status> respond =
         status -> {
-          if (status instanceof PartitionError error) {
-            result.setError(toInfo(error));
+          if (status instanceof Failure error) {
+            result.setError(error.toInfo());
           } else {
             result.setLogStartOffset(partition.logStartOffset());
           }
@@ -97,7 +84,7 @@ public final class PartitionMessages {
       String message =
           "the member name has %s characters; the limit is %s"
               .formatted(member.length(), GroupNames.MAX_CHARS);
-      PartitionError error = new PartitionError(ErrorCode.MALFORMED_REQUEST, message);
+      Failure error = new Failure(ErrorCode.MALFORMED_REQUEST, message);
       done.accept(claimResult(partition, request, 0, new GroupReply(error, null)));
       return;
     }
@@ -126,8 +113,8 @@ public final class PartitionMessages {
           .setLogStartOffset(outcome.logStartOffset())
           .setHighWatermark(outcome.highWatermark());
     }
-    if (reply.error() != null) {
-      return result.setError(toInfo(reply.error()))::build;
+    if (!reply.status().isOk()) {
+      return result.setError(reply.status().toInfo())::build;
     }
     // An accepted claim has an outcome, and has either found an offset or applied its start policy.
     ProcessedOffsets processed = requireNonNull(requireNonNull(outcome).after().processed());
@@ -173,10 +160,12 @@ public final class PartitionMessages {
       GroupOffsets offsets = reply.outcome().after();
       result.setFenceEpoch(offsets.fenceEpoch()).setHolder(offsets.holder());
       result.setOffset(offsets.processed() == null ? 0 : offsets.processed().offset());
-    } else if (requireNonNull(reply.error()).code() == ErrorCode.CLAIM_FENCED) {
+    } else if (reply.status().code() == ErrorCode.CLAIM_FENCED) {
       result.setFenceEpoch(partition.groups().fenceEpoch(group));
     }
-    return reply.error() == null ? result.build() : result.setError(toInfo(reply.error())).build();
+    return reply.status().isOk()
+        ? result.build()
+        : result.setError(reply.status().toInfo()).build();
   }
 
   public static void erase(
@@ -193,11 +182,13 @@ public final class PartitionMessages {
 
   private static GroupEraseResult eraseResult(Partition partition, GroupReply reply) {
     GroupEraseResult.Builder result = GroupEraseResult.newBuilder();
-    if (reply.outcome() != null && reply.error() != null) {
+    if (reply.outcome() != null && !reply.status().isOk()) {
       result.setFenceEpoch(reply.outcome().after().fenceEpoch());
     }
     result.setTopicId(partition.id().topicIdBytes()).setPartition(partition.id().partition());
-    return reply.error() == null ? result.build() : result.setError(toInfo(reply.error())).build();
+    return reply.status().isOk()
+        ? result.build()
+        : result.setError(reply.status().toInfo()).build();
   }
 
   /**
@@ -215,8 +206,8 @@ public final class PartitionMessages {
             .setTopic(partition.id().topicName())
             .setPartition(partition.id().partition())
             .setTerm(partition.leaderTerm());
-    if (progress.error() != null) {
-      return result.setError(toInfo(progress.error())).build();
+    if (!progress.status().isOk()) {
+      return result.setError(progress.status().toInfo()).build();
     }
     GroupOffsets offsets = progress.offsets();
     result

@@ -59,7 +59,8 @@ public final class PartitionWrites<R> {
     writes.add(new Write<>(result, errorResult));
     Partition partition = PartitionMessages.find(partitions, topicId, number);
     if (partition == null) {
-      result.complete(errorResult.apply(PartitionMessages.notFound(partitions, topicId, number)));
+      result.complete(
+          errorResult.apply(PartitionMessages.notFound(partitions, topicId, number).toInfo()));
     } else {
       operation.accept(partition, result::complete);
     }

@@ -8,6 +8,7 @@ import io.millrace.broker.cluster.MetadataService;
 import io.millrace.broker.cluster.controller.LeaderBalancePlanner;
 import io.millrace.broker.cluster.controller.LeaderMover;
 import io.millrace.broker.cluster.message.MetadataCommand;
+import io.millrace.broker.cluster.metadata.MetadataResults;
 import io.millrace.broker.cluster.metadata.RaftGroupId;
 import io.millrace.broker.common.RejectedException;
 import io.millrace.broker.common.Uuids;
@@ -18,7 +19,6 @@ import io.millrace.protocol.frame.Errors;
 import io.millrace.protocol.message.LeaderAnnouncement;
 import io.millrace.protocol.message.LeaderAnnouncementResponse;
 import io.millrace.protocol.message.MetadataCommandHeader;
-import io.millrace.protocol.message.MetadataCommandResponse;
 import io.millrace.protocol.message.PeerPingRequest;
 import io.millrace.protocol.message.RaftResponseHeader;
 import io.millrace.protocol.message.TransferLeaderRequest;
@@ -96,12 +96,7 @@ public record PeerApis(
     responder.respondWhenDone(
         metadata
             .submitForwarded(command, Deadlines.millisFor(header.getContext()))
-            .thenApply(
-                result ->
-                    MetadataCommandResponse.newBuilder()
-                        .setIndex(result.getIndex())
-                        .setResult(result.toByteString())
-                        .build()));
+            .thenApply(MetadataResults::toResponse));
   }
 
   /** Returns the only broker that may send the command, or 0 if any broker may. */
@@ -152,8 +147,8 @@ public record PeerApis(
             .move(new LeaderBalancePlanner.Move(partition, brokerId, header.getToBroker()))
             .<Message>thenApply(
                 result ->
-                    result.started()
+                    result.isOk()
                         ? TransferLeaderResponse.getDefaultInstance()
-                        : Errors.response(Errors.info(ErrorCode.REJECTED, result.reason()))));
+                        : Errors.response(result.toInfo())));
   }
 }

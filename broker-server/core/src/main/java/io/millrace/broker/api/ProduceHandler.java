@@ -130,8 +130,8 @@ public record ProduceHandler(
 
   private static ProduceResult toResult(
       Partition partition, AppendResult result, io.millrace.broker.log.FsyncPolicy policyBefore) {
-    if (result.error() != null) {
-      return error(PartitionMessages.toInfo(result.error()));
+    if (!result.status().isOk()) {
+      return error(result.status().toInfo());
     }
     // If the policy has changed meanwhile, only the weaker one is certain.
     FsyncPolicy fsync =

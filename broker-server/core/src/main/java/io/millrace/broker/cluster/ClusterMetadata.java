@@ -69,7 +69,7 @@ public final class ClusterMetadata implements MetadataService {
       MetadataRaftGroup metadataGroup,
       LeaderDirectory leaders,
       BrokerLiveness liveness,
-      MetadataForwarder forwarder,
+      LeaderCaller.Transport transport,
       Scheduler scheduler,
       Supplier<UUID> topicIds) {
     this.metadataGroup = metadataGroup;
@@ -78,7 +78,7 @@ public final class ClusterMetadata implements MetadataService {
     this.topicIds = topicIds;
     describer = new MetadataDescriber(self, metadataGroup, leaders, liveness);
     submitter =
-        new CommandSubmitter(metadataGroup, self.id(), liveness, leaders, forwarder, scheduler);
+        new CommandSubmitter(metadataGroup, self.id(), liveness, leaders, transport, scheduler);
     metadataGroup.addListener(this::checkWaiters);
     leaders.addListener(this::checkWaiters);
     scheduler.schedule(SWEEP_MILLIS, this::sweep);

@@ -91,7 +91,7 @@ public final class ClusterPeers implements BrokerLiveness, AutoCloseable {
    */
   public Collection<Integer> holdersOf(String raftGroupName, @Nullable ReplicaId id) {
     RaftGroupId key =
-        raftGroupName.equals(MetadataRaftGroup.NAME)
+        raftGroupName.equals(RaftGroupId.METADATA_NAME)
             ? RaftGroupId.METADATA
             : id == null ? null : new RaftGroupId(id.topicId(), id.partition());
     PartitionEntry raftGroup = key == null ? null : metadataGroup.state().raftGroup(key);

@@ -1,33 +1,40 @@
 package io.millrace.broker.cluster;
 
 import static io.millrace.broker.cluster.metadata.MetadataResults.error;
-import static java.util.Objects.requireNonNull;
 
+import com.google.protobuf.Message;
 import io.millrace.broker.cluster.message.MetadataCommand;
 import io.millrace.broker.cluster.message.MetadataResult;
 import io.millrace.broker.cluster.metadata.MetadataRaftGroup;
 import io.millrace.broker.cluster.metadata.MetadataResults;
 import io.millrace.broker.cluster.metadata.ProposalOutcome;
 import io.millrace.broker.common.FatalErrorHandler;
+import io.millrace.broker.common.RejectedException;
 import io.millrace.broker.common.Scheduler;
+import io.millrace.broker.common.Status;
 import io.millrace.broker.raft.ProposalFailure;
 import io.millrace.common.ErrorCode;
 import io.millrace.common.MillraceException;
 import io.millrace.common.Outcome;
+import io.millrace.protocol.frame.ApiKind;
+import io.millrace.protocol.message.ErrorInfo;
+import io.millrace.protocol.message.MetadataCommandHeader;
+import io.millrace.protocol.message.MetadataCommandResponse;
+import io.millrace.protocol.message.RequestContext;
+import java.nio.ByteBuffer;
+import java.util.List;
 import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.CompletionException;
 
 /**
  * Commits a metadata command, either locally or by forwarding it to the metadata leader.
  *
- * <p>A command is retried only while it is certain that it had no effect. Once it may be in the log
- * it is never sent again, and a missing response means that the outcome is unknown.
+ * <p>A {@link LeaderCaller} retries the command only while it is certain that it had no effect.
+ * Once it may be in the log it is never sent again, and a missing response means that the outcome
+ * is unknown.
  *
  * <p>Thread-safe and non-blocking. Failures are reported as results, not as exceptions.
  */
 final class CommandSubmitter {
-
-  static final long RETRY_MILLIS = 50;
 
   /** Interval for checking that the leader is still alive while a command is in flight. */
   static final long WATCH_MILLIS = 100;
@@ -42,7 +49,7 @@ final class CommandSubmitter {
   private final int self;
   private final BrokerLiveness liveness;
   private final CommandPreparer preparer;
-  private final MetadataForwarder forwarder;
+  private final LeaderCaller caller;
   private final Scheduler scheduler;
 
   CommandSubmitter(
@@ -50,13 +57,18 @@ final class CommandSubmitter {
       int self,
       BrokerLiveness liveness,
       LeaderDirectory leaders,
-      MetadataForwarder forwarder,
+      LeaderCaller.Transport transport,
       Scheduler scheduler) {
     this.metadataGroup = metadataGroup;
     this.self = self;
     this.liveness = liveness;
     this.preparer = new CommandPreparer(metadataGroup, liveness, leaders);
-    this.forwarder = forwarder;
+    LeaderCaller.Transport watched =
+        (broker, kind, header, payload, timeoutMillis) ->
+            watch(broker, transport.send(broker, kind, header, payload, timeoutMillis).copy());
+    this.caller =
+        new LeaderCaller(
+            self, leaders, metadataGroup::leader, liveness::isReachable, watched, scheduler);
     this.scheduler = scheduler;
   }
 
@@ -68,8 +80,18 @@ final class CommandSubmitter {
   CompletableFuture<MetadataResult> submit(
       MetadataCommand command, long timeoutMillis, long leaderWaitMillis) {
     Submission submission = new Submission(command, timeoutMillis, leaderWaitMillis);
-    submission.attempt();
-    return submission.future;
+    var kind =
+        new LeaderCaller.Batched<>(
+            metadata -> submission.request(),
+            submission::results,
+            result -> MetadataResults.status(result).toInfo(),
+            CommandSubmitter::withoutResponse);
+    // An attempt just before the deadline could only make the outcome unknown.
+    long retryMillis = timeoutMillis - LeaderCaller.BACKOFF_MILLIS / 2;
+    var policy = new LeaderCaller.Policy(timeoutMillis, retryMillis, false);
+    FatalErrorHandler.watch(
+        caller.callAt(submission::destination, kind, policy).thenAccept(submission::complete));
+    return withTimeout(submission.future, timeoutMillis);
   }
 
   /** Makes a single attempt to commit a command on this broker. */
@@ -103,35 +125,23 @@ final class CommandSubmitter {
     return failure.certainlyNotAppended() ? notLeader() : unknown(failure.reason());
   }
 
-  private CompletableFuture<MetadataResult> forward(
-      int leader, MetadataCommand command, long timeoutMillis) {
-    CompletableFuture<MetadataResult> result =
-        forwarder.forward(leader, command, timeoutMillis).exceptionally(e -> toResult(leader, e));
-    watch(leader, result);
-    return withTimeout(result, timeoutMillis);
-  }
-
-  private static MetadataResult toResult(int leader, Throwable failure) {
-    FatalErrorHandler.reportIfError(failure);
-    Throwable cause =
-        failure instanceof CompletionException ? requireNonNull(failure.getCause()) : failure;
-    String reason =
-        "broker "
-            + leader
-            + ": "
-            + (cause instanceof MillraceException known ? known.text() : cause.getMessage());
-    return cause instanceof MillraceException e && e.outcome() == Outcome.NOT_DONE
+  private static MetadataResult withoutResponse(ErrorInfo failure) {
+    String reason = "the call to the metadata leader failed: " + failure.getText();
+    return Status.of(failure).code().outcome() == Outcome.NOT_DONE
         ? error(ErrorCode.NO_METADATA_LEADER, reason)
         : unknown(reason);
   }
 
   /** Stops waiting for a leader that goes silent, since its connection may stay open for long. */
-  private void watch(int leader, CompletableFuture<MetadataResult> result) {
+  private CompletableFuture<Message> watch(int leader, CompletableFuture<Message> response) {
     if (liveness.isSuspected(leader)) {
-      result.complete(unknown("broker " + leader + " stopped responding"));
-    } else if (!result.isDone()) {
-      scheduleUnlessDone(result, WATCH_MILLIS, () -> watch(leader, result));
+      response.completeExceptionally(
+          new MillraceException(
+              ErrorCode.DISCONNECTED, "broker " + leader + " stopped responding"));
+    } else if (!response.isDone()) {
+      scheduleUnlessDone(response, WATCH_MILLIS, () -> watch(leader, response));
     }
+    return response;
   }
 
   private CompletableFuture<MetadataResult> withTimeout(
@@ -160,7 +170,7 @@ final class CommandSubmitter {
         ErrorCode.OUTCOME_UNKNOWN, "the metadata command may have been applied: " + reason);
   }
 
-  /** The retry loop of one command. Attempts are sequential, so it needs no lock. */
+  /** What one command sends, and to whom. Attempts are sequential, so it needs no lock. */
   private final class Submission {
     final CompletableFuture<MetadataResult> future = new CompletableFuture<>();
     private final MetadataCommand command;
@@ -175,29 +185,39 @@ final class CommandSubmitter {
       this.deadline = startMillis + timeoutMillis;
     }
 
-    void attempt() {
-      if (future.isDone()) {
-        return; // Cancelled by the caller.
-      }
-      long remaining = Math.max(1, deadline - scheduler.nowMillis());
+    int destination() {
       if (metadataGroup.isReady()) {
-        FatalErrorHandler.watch(
-            proposeLocally(command, remaining).thenAccept(this::completeOrRetry));
-        return;
+        return self;
       }
-      long leaderlessMillis = scheduler.nowMillis() - leaderSeenMillis;
       boolean tryAnyPeer =
-          metadataGroup.isWithoutReplica() || leaderlessMillis >= TRY_ALL_PEERS_AFTER_MILLIS;
+          metadataGroup.isWithoutReplica() || leaderlessMillis() >= TRY_ALL_PEERS_AFTER_MILLIS;
       int peer = tryAnyPeer ? liveness.nextConnected() : 0;
       int leader = peer != 0 ? peer : metadataGroup.leader();
-      if (leader != 0 && leader != self && !liveness.isSuspected(leader)) {
-        FatalErrorHandler.watch(
-            forward(leader, command, remaining).thenAccept(this::completeOrRetry));
-      } else if (leaderlessMillis < leaderWaitMillis) {
-        retry(ErrorCode.NO_METADATA_LEADER, noLeaderReason(leader));
-      } else {
-        fail(ErrorCode.NO_METADATA_LEADER, noLeaderReason(leader) + "; try another broker");
+      return liveness.isSuspected(leader) ? self : leader;
+    }
+
+    LeaderCaller.Request<MetadataCommandResponse> request() {
+      if (future.isDone()) {
+        throw new RejectedException("the caller has given up"); // Ends the retries.
       }
+      long remainingMillis = Math.max(1, deadline - scheduler.nowMillis());
+      var context = RequestContext.newBuilder().setDeadlineMillis(remainingMillis);
+      return new LeaderCaller.Request<>(
+          ApiKind.METADATA_COMMAND,
+          MetadataCommandHeader.newBuilder().setContext(context).build(),
+          ByteBuffer.wrap(command.toByteArray()),
+          () -> attemptLocally(remainingMillis).thenApply(MetadataResults::toResponse));
+    }
+
+    private CompletableFuture<MetadataResult> attemptLocally(long remainingMillis) {
+      if (metadataGroup.isReady()) {
+        return proposeLocally(command, remainingMillis);
+      }
+      String reason = noLeaderReason(metadataGroup.leader());
+      if (leaderlessMillis() >= leaderWaitMillis) {
+        complete(error(ErrorCode.NO_METADATA_LEADER, reason + "; try another broker"));
+      }
+      return CompletableFuture.completedFuture(error(ErrorCode.NO_METADATA_LEADER, reason));
     }
 
     private String noLeaderReason(int leader) {
@@ -209,31 +229,29 @@ final class CommandSubmitter {
           : "the metadata leader, broker " + leader + ", is not responding";
     }
 
-    private void completeOrRetry(MetadataResult result) {
+    List<MetadataResult> results(MetadataCommandResponse response) {
+      MetadataResult result = MetadataResults.fromResponse(response);
       ErrorCode code = MetadataResults.code(result);
       if (code == ErrorCode.NOT_LEADER || code == ErrorCode.NO_METADATA_LEADER) {
-        retry(ErrorCode.NO_METADATA_LEADER, result.getErrorText());
-      } else if (code.retriable() && code.outcome() == Outcome.NOT_DONE) {
-        leaderSeenMillis = scheduler.nowMillis();
-        retry(code, result.getErrorText());
+        return List.of(error(ErrorCode.NO_METADATA_LEADER, result.getErrorText()));
+      }
+      leaderSeenMillis = scheduler.nowMillis();
+      return List.of(result);
+    }
+
+    private long leaderlessMillis() {
+      return scheduler.nowMillis() - leaderSeenMillis;
+    }
+
+    void complete(MetadataResult result) {
+      ErrorCode code = MetadataResults.code(result);
+      if (code.retriable() && code.outcome() == Outcome.NOT_DONE) {
+        String effort =
+            " (broker %s tried for %s ms)".formatted(self, scheduler.nowMillis() - startMillis);
+        future.complete(error(code, result.getErrorText() + effort));
       } else {
         future.complete(result);
       }
-    }
-
-    /** Skips an attempt just before the deadline, which could only make the outcome unknown. */
-    private void retry(ErrorCode code, String reason) {
-      long remaining = deadline - scheduler.nowMillis();
-      if (remaining >= 2 * RETRY_MILLIS) {
-        scheduler.schedule(RETRY_MILLIS, this::attempt);
-      } else {
-        scheduler.schedule(remaining, () -> fail(code, reason));
-      }
-    }
-
-    private void fail(ErrorCode code, String reason) {
-      long elapsed = scheduler.nowMillis() - startMillis;
-      future.complete(error(code, reason + " (broker " + self + " tried for " + elapsed + " ms)"));
     }
   }
 }

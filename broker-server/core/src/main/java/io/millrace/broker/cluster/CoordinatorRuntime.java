@@ -4,13 +4,12 @@ import static java.util.concurrent.CompletableFuture.failedFuture;
 
 import io.millrace.broker.cluster.metadata.MetadataRaftGroup;
 import io.millrace.broker.cluster.metadata.MetadataState;
+import io.millrace.broker.common.Failure;
 import io.millrace.broker.common.FatalErrorHandler;
 import io.millrace.broker.common.Scheduler;
+import io.millrace.broker.common.Status;
 import io.millrace.common.ErrorCode;
 import io.millrace.common.MillraceException;
-import io.millrace.protocol.frame.Errors;
-import io.millrace.protocol.message.ErrorInfo;
-import io.millrace.protocol.message.LeaderHint;
 import java.util.ArrayList;
 import java.util.LinkedHashMap;
 import java.util.List;
@@ -122,7 +121,7 @@ public final class CoordinatorRuntime
 
   /** Like {@link #submit(Supplier, Function)}. A rejection is a {@link MillraceException}. */
   public <T> CompletableFuture<T> submit(Supplier<CompletableFuture<T>> request) {
-    return submit(request, error -> failedFuture(Errors.exception(error)));
+    return submit(request, error -> failedFuture(error.toException()));
   }
 
   /**
@@ -132,30 +131,30 @@ public final class CoordinatorRuntime
    *     majority appears to be down, or with SHUTTING_DOWN
    */
   public <T> CompletableFuture<T> submit(
-      Supplier<CompletableFuture<T>> request, Function<ErrorInfo, CompletableFuture<T>> rejected) {
-    CompletableFuture<ErrorInfo> checked = new CompletableFuture<>();
+      Supplier<CompletableFuture<T>> request, Function<Failure, CompletableFuture<T>> rejected) {
+    CompletableFuture<Status> checked = new CompletableFuture<>();
     var response =
-        checked.thenCompose(error -> error.getCode() == 0 ? request.get() : rejected.apply(error));
+        checked.thenCompose(
+            status -> status instanceof Failure error ? rejected.apply(error) : request.get());
     if (!offer(() -> checked.complete(checkServing()))) {
-      checked.complete(Errors.info(ErrorCode.SHUTTING_DOWN, "The broker is shutting down"));
+      checked.complete(new Failure(ErrorCode.SHUTTING_DOWN, "The broker is shutting down"));
     }
     return response;
   }
 
-  private ErrorInfo checkServing() {
+  private Status checkServing() {
     if (term == 0) {
-      var error = Errors.info(ErrorCode.NOT_LEADER, "Broker " + self + " is not the coordinator");
       int leader = metadata.leader();
-      return leader == self || metadata.state().broker(leader) == null
-          ? error
-          : error.toBuilder().setLeader(LeaderHint.newBuilder().setBrokerId(leader)).build();
+      int hint = leader == self || metadata.state().broker(leader) == null ? 0 : leader;
+      return new Failure(
+          ErrorCode.NOT_LEADER, "Broker " + self + " is not the coordinator", hint, 0);
     }
     if (!metadata.isFresh() || !clockSynchronized.getAsBoolean()) {
-      return Errors.info(
+      return new Failure(
           ErrorCode.NOT_READY,
           "Broker " + self + " cannot confirm with a majority that it is still the coordinator");
     }
-    return ErrorInfo.getDefaultInstance();
+    return Status.OK;
   }
 
   /** Runs a task on the thread, in whatever term. After {@link #close}, the task is dropped. */

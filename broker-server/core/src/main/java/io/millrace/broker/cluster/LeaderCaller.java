@@ -167,28 +167,42 @@ public final class LeaderCaller {
    */
   public <R extends Message, T> Map<PartitionKey, CompletableFuture<T>> callEach(
       Collection<PartitionKey> partitions, Batched<R, T> kind, Policy policy) {
-    var call = new Call<>(kind, policy);
+    var call = new Call<>(this::leaderOf, kind, policy);
     partitions.forEach(partition -> call.results.put(partition, new CompletableFuture<>()));
     call.attempt(call.results.keySet());
     return Collections.unmodifiableMap(call.results);
+  }
+
+  /**
+   * Calls the metadata leader for a caller that may have to guess where it is.
+   *
+   * @param guess returns the broker for each attempt, or 0 for this one
+   */
+  <R extends Message, T> CompletableFuture<T> callAt(
+      IntSupplier guess, Batched<R, T> kind, Policy policy) {
+    var call = new Call<>(partition -> guess.getAsInt(), kind, policy);
+    var result = new CompletableFuture<T>();
+    call.results.put(METADATA, result);
+    call.attempt(call.results.keySet());
+    return result;
   }
 
   /** The attempts of one call. */
   private final class Call<R extends Message, T> {
     private final Map<PartitionKey, CompletableFuture<T>> results = new LinkedHashMap<>();
     private final long startMillis = scheduler.nowMillis();
+    private final Function<PartitionKey, Integer> leaderOf;
     private final Batched<R, T> kind;
     private final Policy policy;
 
-    Call(Batched<R, T> kind, Policy policy) {
+    Call(Function<PartitionKey, Integer> leaderOf, Batched<R, T> kind, Policy policy) {
+      this.leaderOf = leaderOf;
       this.kind = kind;
       this.policy = policy;
     }
 
     void attempt(Collection<PartitionKey> partitions) {
-      partitions.stream()
-          .collect(Collectors.groupingBy(LeaderCaller.this::leaderOf))
-          .forEach(this::attemptAt);
+      partitions.stream().collect(Collectors.groupingBy(leaderOf)).forEach(this::attemptAt);
     }
 
     private void attemptAt(int leader, List<PartitionKey> led) {

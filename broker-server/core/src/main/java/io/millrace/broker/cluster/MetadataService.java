@@ -2,8 +2,10 @@ package io.millrace.broker.cluster;
 
 import io.millrace.broker.cluster.message.MetadataCommand;
 import io.millrace.broker.cluster.message.MetadataResult;
+import io.millrace.broker.cluster.metadata.MetadataResults;
 import io.millrace.broker.cluster.metadata.MetadataState;
 import io.millrace.broker.common.Platform;
+import io.millrace.broker.common.Status;
 import io.millrace.protocol.message.AlterTopicRequest;
 import io.millrace.protocol.message.AlterTopicResponse;
 import io.millrace.protocol.message.CreateTopicRequest;
@@ -38,11 +40,11 @@ public interface MetadataService {
    */
   CompletableFuture<MetadataResult> submit(MetadataCommand command, long timeoutMillis);
 
-  /** A blocking form of {@link #submit}. Returns the error message, which is empty on success. */
-  default String submitAndWait(MetadataCommand command, long timeoutMillis)
+  /** A blocking form of {@link #submit}. */
+  default Status submitAndWait(MetadataCommand command, long timeoutMillis)
       throws InterruptedException {
     try {
-      return Platform.current().get(submit(command, timeoutMillis)).getErrorText();
+      return MetadataResults.status(Platform.current().get(submit(command, timeoutMillis)));
     } catch (ExecutionException e) {
       throw new IllegalStateException("submit must not fail exceptionally", e.getCause());
     }

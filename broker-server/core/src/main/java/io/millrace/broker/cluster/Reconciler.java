@@ -11,8 +11,11 @@ import io.millrace.broker.cluster.metadata.PartitionEntry;
 import io.millrace.broker.cluster.metadata.ReplicaEntry;
 import io.millrace.broker.cluster.metadata.ReplicaId;
 import io.millrace.broker.cluster.metadata.TopicEntry;
+import io.millrace.broker.common.Failure;
 import io.millrace.broker.common.Platform;
+import io.millrace.broker.common.Status;
 import io.millrace.broker.datadir.LocalBroker;
+import io.millrace.common.ErrorCode;
 import java.io.IOException;
 import java.util.ArrayList;
 import java.util.Collection;
@@ -83,7 +86,8 @@ public final class Reconciler {
 
   private static final Logger LOG = LoggerFactory.getLogger(Reconciler.class);
 
-  private static final String STOPPED = "the broker is shutting down";
+  private static final Failure STOPPED =
+      new Failure(ErrorCode.SHUTTING_DOWN, "the broker is shutting down");
 
   private final LocalBroker self;
   private final MetadataService metadata;
@@ -341,15 +345,14 @@ public final class Reconciler {
       throws InterruptedException {
     for (int from = 0; from < replicas.size(); from += REPORT_SIZE) {
       List<ReplicaId> batch = replicas.subList(from, Math.min(replicas.size(), from + REPORT_SIZE));
-      String error = submit(report.of(self.id(), self.incarnation(), batch), batch);
-      if (error != null) {
-        batch.forEach(id -> failed(id, "cannot report as " + event + ": " + error, null));
+      Status status = submit(report.of(self.id(), self.incarnation(), batch), batch);
+      if (status instanceof Failure error) {
+        batch.forEach(id -> failed(id, "cannot report as " + event + ": " + error.message(), null));
       }
     }
   }
 
-  /** Commits a report, and returns an error message or null. */
-  private @Nullable String submit(MetadataCommand command, List<ReplicaId> replicas)
+  private Status submit(MetadataCommand command, List<ReplicaId> replicas)
       throws InterruptedException {
     try {
       CompletableFuture<MetadataResult> future = metadata.submit(command, REPORT_TIMEOUT_MILLIS);
@@ -360,17 +363,17 @@ public final class Reconciler {
       MetadataResult result =
           Platform.current().get(future, TimeUnit.MILLISECONDS.toNanos(2 * REPORT_TIMEOUT_MILLIS));
       if (!MetadataResults.isDone(result)) {
-        return result.getErrorText();
+        return MetadataResults.status(result);
       }
       for (ReplicaId id : replicas) {
         retries.succeeded(id);
         reported.put(id, result.getIndex());
       }
-      return null;
+      return Status.OK;
     } catch (CancellationException e) {
       return STOPPED;
     } catch (ExecutionException | TimeoutException e) {
-      return String.valueOf(e);
+      return new Failure(ErrorCode.OUTCOME_UNKNOWN, String.valueOf(e));
     } finally {
       waitingFor = null;
     }

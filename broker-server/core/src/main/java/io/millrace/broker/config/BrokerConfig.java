@@ -17,6 +17,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Objects;
 import java.util.Properties;
+import java.util.Set;
 import java.util.SortedMap;
 import java.util.StringJoiner;
 import java.util.TreeSet;
@@ -24,6 +25,8 @@ import java.util.function.Function;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 import org.jspecify.annotations.Nullable;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
 
 /** The validated settings of one broker. Modules declare their own keys. Immutable. */
 public final class BrokerConfig {
@@ -46,6 +49,18 @@ public final class BrokerConfig {
   /** The prefixes of the modules' keys. They only serve to name a module that is missing. */
   private static final List<String> MODULES =
       List.of("auth", "http", "journal", "kafka", "queue", "transaction");
+
+  /** Former settings. They are accepted, so that an existing file does not stop an upgrade. */
+  private static final Set<String> REMOVED_KEYS =
+      Set.of(
+          "checkpoint.bytes",
+          "connection.out.bytes",
+          "connection.requests",
+          "fetch.response.bytes",
+          "network.client.threads",
+          "network.out.bytes");
+
+  private static final Logger LOG = LoggerFactory.getLogger(BrokerConfig.class);
 
   public static final ConfigKey<Integer> BROKER_ID =
       define(
@@ -168,14 +183,6 @@ public final class BrokerConfig {
           "PEM certificates of the authorities that sign client certificates. The common name is"
               + " the user name. Default: client certificates are not accepted.");
 
-  public static final ConfigKey<Integer> NETWORK_CLIENT_THREADS =
-      define(
-          derived(
-              "network.client.threads",
-              integer(1, 256),
-              config -> Math.min(16, Math.max(2, Platform.current().processors()))),
-          "Event loops for clients, 1 to 256. Default: one per processor, between 2 and 16.");
-
   public static final ConfigKey<Integer> NETWORK_PEER_THREADS =
       define(
           derived(
@@ -203,7 +210,7 @@ public final class BrokerConfig {
 
   public static final ConfigKey<Long> NETWORK_REQUEST_BYTES =
       define(
-          derived("network.request.bytes", size(MIB), heapShare(8, 16 * MIB)),
+          derived("network.request.bytes", size(MIB), config -> config.heapShare(8, 16 * MIB)),
           "Heap for client requests that wait for their response, without record batches. A user"
               + " may hold half of what the others have left, and is throttled above that. Minimum: 1 MiB."
               + " Default: 1/8 of the heap, at least 16 MiB.");
@@ -214,19 +221,6 @@ public final class BrokerConfig {
           "Memory for partly received frames, once for clients and once for brokers. Reads"
               + " pause above it. Minimum: max.frame.bytes. Default: 1/8 of the heap, at least"
               + " two frames.");
-
-  public static final ConfigKey<Long> NETWORK_OUT_BYTES =
-      define(
-          derived("network.out.bytes", size(64 * KIB), heapShare(8, 16 * MIB)),
-          "Limit on unsent responses. Above it, connections with unsent responses are not"
-              + " read. Minimum: 64 KiB. Default: 1/8 of the heap, at least 16 MiB.");
-
-  public static final ConfigKey<Long> FETCH_RESPONSE_BYTES =
-      define(
-          derived("fetch.response.bytes", size(1), heapShare(4, 64 * MIB)),
-          "Record batches in unsent fetch responses. Responses get shorter as it fills, down to"
-              + " 1/1024 of it. A quarter of it may be on the heap. Minimum: max.frame.bytes."
-              + " Default: 1/4 of the heap, at least 64 MiB.");
 
   public static final ConfigKey<Integer> MAX_PARTITIONS =
       define(
@@ -268,16 +262,6 @@ public final class BrokerConfig {
               + " Offset commits that wait for replication may take half as much again."
               + " Minimum: max.frame.bytes. Default: 1/8 of the heap, at least two frames.");
 
-  public static final ConfigKey<Integer> CONNECTION_OUT_BYTES =
-      define(
-          withDefault("connection.out.bytes", size(64 * KIB, Integer.MAX_VALUE), 4 * MIB),
-          "Limit on unsent responses per connection, 64 KiB to 2 GiB. Default: 4 MiB.");
-
-  public static final ConfigKey<Integer> CONNECTION_REQUESTS =
-      define(
-          withDefault("connection.requests", integer(1, 100_000), 256),
-          "Maximum in-flight requests per connection, 1 to 100000. Default: 256.");
-
   public static final ConfigKey<Integer> HANDSHAKE_TIMEOUT_MILLIS =
       define(
           withDefault("handshake.timeout.millis", integer(100, 600_000), 10_000),
@@ -307,12 +291,6 @@ public final class BrokerConfig {
           withDefault("leader.balancing.enabled", ConfigKey::parseBoolean, true),
           "Transfers partition leaderships until they are spread evenly over the brokers,"
               + " and away from a broker that does not keep up. Default: true.");
-
-  public static final ConfigKey<Long> CHECKPOINT_BYTES =
-      define(
-          withDefault("checkpoint.bytes", size(64 * KIB), 64L * MIB),
-          "Log bytes between checkpoints, which bounds replay at startup. Minimum: 64 KiB."
-              + " Default: 64 MiB.");
 
   public static final ConfigKey<Integer> CHECKPOINT_INTERVAL_MILLIS =
       define(
@@ -389,7 +367,9 @@ public final class BrokerConfig {
     CORE_KEYS.forEach(key -> keys.put(key.name(), key));
     moduleKeys.forEach(key -> keys.put(key.name(), key));
     for (String name : new TreeSet<>(properties.stringPropertyNames())) {
-      if (!keys.containsKey(name)) {
+      if (REMOVED_KEYS.contains(name)) {
+        LOG.warn("Ignoring {}, which is no longer a setting. Remove it", name);
+      } else if (!keys.containsKey(name)) {
         checkUnknown(name, properties.getProperty(name), moduleKeys);
       }
       if (!properties.getProperty(name).isBlank()) {
@@ -511,6 +491,11 @@ public final class BrokerConfig {
     return Math.max(get(MAX_FRAME_BYTES), MIN_PEER_FRAME_BYTES);
   }
 
+  /** Returns the limit on record batches in unsent fetch responses. One frame always fits. */
+  public long fetchResponseBytes() {
+    return heapShare(4, Math.max(64 * MIB, get(MAX_FRAME_BYTES)));
+  }
+
   /** Returns the files for TLS between brokers, or null if TLS is disabled. */
   public @Nullable TlsFiles peerTls() {
     return get(PEER_TLS_KEY) == null
@@ -543,6 +528,11 @@ public final class BrokerConfig {
           }
         });
     return listeners;
+  }
+
+  /** Returns a fraction of the heap in bytes, but at least a minimum. */
+  public long heapShare(int divisor, long minBytes) {
+    return Math.max(maxHeapBytes / divisor, minBytes);
   }
 
   long maxHeapBytes() {
@@ -598,10 +588,6 @@ public final class BrokerConfig {
     return new Spec<>(name, parser, defaultValue);
   }
 
-  private static Function<BrokerConfig, Long> heapShare(int divisor, long minBytes) {
-    return config -> Math.max(config.maxHeapBytes / divisor, minBytes);
-  }
-
   private static String parseRack(String text) {
     if (!text.matches("\\P{Cntrl}{1,255}")) {
       throw new IllegalArgumentException("expected at most 255 printable characters");
@@ -610,7 +596,7 @@ public final class BrokerConfig {
   }
 
   private long defaultFrameBudget() {
-    return Math.max(maxHeapBytes / 8, 2L * get(MAX_FRAME_BYTES));
+    return heapShare(8, 2L * get(MAX_FRAME_BYTES));
   }
 
   private static <T extends @Nullable Object> ConfigKey<T> define(Spec<T> spec, String doc) {
@@ -653,7 +639,7 @@ public final class BrokerConfig {
     if (advertised.port() != 0 && !listed.equals(advertised)) {
       throw invalid(ADVERTISED, "must match this broker's entry in cluster.brokers, " + listed);
     }
-    for (var budget : List.of(NETWORK_IN_BYTES, APPEND_INFLIGHT_BYTES, FETCH_RESPONSE_BYTES)) {
+    for (var budget : List.of(NETWORK_IN_BYTES, APPEND_INFLIGHT_BYTES)) {
       if (get(budget) < get(MAX_FRAME_BYTES)) {
         throw invalid(budget, "must be at least max.frame.bytes, " + get(MAX_FRAME_BYTES));
       }

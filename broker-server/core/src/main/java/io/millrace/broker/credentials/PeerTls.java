@@ -2,7 +2,10 @@ package io.millrace.broker.credentials;
 
 import static java.util.Objects.requireNonNull;
 
+import io.millrace.broker.common.Failure;
+import io.millrace.broker.common.Status;
 import io.millrace.broker.config.TlsFiles;
+import io.millrace.common.ErrorCode;
 import io.netty.buffer.ByteBufAllocator;
 import io.netty.handler.ssl.ClientAuth;
 import io.netty.handler.ssl.SslContext;
@@ -25,7 +28,6 @@ import javax.naming.ldap.LdapName;
 import javax.net.ssl.SNIHostName;
 import javax.net.ssl.SSLParameters;
 import javax.net.ssl.SSLPeerUnverifiedException;
-import org.jspecify.annotations.Nullable;
 
 /**
  * Mutual TLS between brokers. A certificate identifies its broker as {@code broker-<id>}, in a DNS
@@ -61,9 +63,8 @@ public final class PeerTls {
    */
   public static PeerTls load(TlsFiles files, int brokerId) throws IOException {
     List<X509Certificate> own = Pem.certificates(files.certificate());
-    String error = checkName(namesIn(own.get(0)), brokerId);
-    if (error != null) {
-      throw new IOException(files.certificate() + ": " + error);
+    if (checkName(namesIn(own.get(0)), brokerId) instanceof Failure error) {
+      throw new IOException(files.certificate() + ": " + error.message());
     }
     Path trust = requireNonNull(files.trust());
     List<X509Certificate> trusted = Pem.certificates(trust);
@@ -116,12 +117,14 @@ public final class PeerTls {
     }
   }
 
-  /** Returns an error message if the names do not identify the broker, or null. */
-  public static @Nullable String checkName(Set<String> names, int brokerId) {
+  /** Checks that the names identify the broker. */
+  public static Status checkName(Set<String> names, int brokerId) {
     String expected = "broker-" + brokerId;
     return names.contains(expected)
-        ? null
-        : "the certificate names " + names + ", not " + expected + "; issue one with that name";
+        ? Status.OK
+        : new Failure(
+            ErrorCode.UNAUTHENTICATED,
+            "the certificate names " + names + ", not " + expected + "; issue one with that name");
   }
 
   static Set<String> namesIn(X509Certificate certificate) {

@@ -3,9 +3,10 @@ package io.millrace.broker.fetch;
 import static java.util.Objects.requireNonNull;
 
 import io.millrace.broker.common.ByteBudget;
+import io.millrace.broker.common.Failure;
+import io.millrace.broker.common.Status;
 import io.millrace.broker.log.ReadLimits;
 import io.millrace.broker.partition.Partition;
-import io.millrace.broker.partition.PartitionError;
 import io.millrace.broker.partition.PartitionMetrics;
 import io.millrace.broker.partition.ReadResult;
 import io.millrace.common.ErrorCode;
@@ -29,8 +30,8 @@ final class FetchAttempt {
    */
   private static final int MIN_SHARE_DIVISOR = 1024;
 
-  private static final PartitionError NO_REPLICA =
-      new PartitionError(ErrorCode.UNKNOWN_PARTITION, "no replica on this broker");
+  private static final Failure NO_REPLICA =
+      new Failure(ErrorCode.UNKNOWN_PARTITION, "no replica on this broker");
 
   private final FetchCoordinator coordinator;
   private final FetchParams params;
@@ -53,7 +54,7 @@ final class FetchAttempt {
   boolean mayComplete() {
     for (FetchParams.Target target : params.targets()) {
       ReadResult result = read(target, ReadLimits.ZERO);
-      if (result.error() != null || (result.hasMore() && credit.isAvailable())) {
+      if (!result.status().isOk() || (result.hasMore() && credit.isAvailable())) {
         return true;
       }
     }
@@ -90,7 +91,7 @@ final class FetchAttempt {
     for (int i = 0; i < results.size(); i++) {
       recordSent(params.targets().get(i), results.get(i));
     }
-    return Optional.of(new FetchedData(null, results, coordinator));
+    return Optional.of(new FetchedData(Status.OK, results, coordinator));
   }
 
   /** Returns the bytes that {@link #run} found, even if they were too few to respond. */
@@ -127,7 +128,7 @@ final class FetchAttempt {
     // Waiting is useless if a limit has left records behind, or if the client has to react.
     boolean responseIsFull = bytesFound > 0 && (bytesLeft == 0 || !credit.isAvailable());
     boolean cutShort = result.hasMore() && (result.bytes() > 0 || responseIsFull);
-    respondNow |= cutShort || result.error() != null || !result.skipped().isEmpty();
+    respondNow |= cutShort || !result.status().isOk() || !result.skipped().isEmpty();
     return result;
   }
 
@@ -143,9 +144,9 @@ final class FetchAttempt {
   private void recordSent(FetchParams.Target target, ReadResult result) {
     PartitionMetrics metrics = coordinator.metrics;
     long position = target.request().position();
-    if (result.error() != null) {
-      metrics.fetchErrors(result.error().code()).increment();
-      metrics.countIfFenced(result.error());
+    if (result.status() instanceof Failure error) {
+      metrics.fetchErrors(error.code()).increment();
+      metrics.countIfFenced(error);
     } else if (result.nextOffset() != position) {
       Partition partition = requireNonNull(target.partition());
       long records = result.recordsFrom(position);

@@ -1,10 +1,10 @@
 package io.millrace.broker.fetch;
 
 import io.millrace.broker.common.ByteBudget;
+import io.millrace.broker.common.Failure;
 import io.millrace.broker.common.Scheduler;
-import io.millrace.broker.partition.PartitionError;
+import io.millrace.broker.common.Status;
 import io.millrace.broker.partition.PartitionMetrics;
-import io.millrace.broker.partition.Status;
 import io.millrace.common.ErrorCode;
 import java.util.LinkedHashSet;
 import java.util.List;
@@ -23,8 +23,8 @@ public final class FetchCoordinator implements AutoCloseable {
 
   public static final int DEFAULT_MAX_WAITING = 10_000;
 
-  static final PartitionError SHUTTING_DOWN =
-      new PartitionError(ErrorCode.SHUTTING_DOWN, "the broker is shutting down");
+  static final Failure SHUTTING_DOWN =
+      new Failure(ErrorCode.SHUTTING_DOWN, "the broker is shutting down");
 
   private static final int GOLDEN_RATIO = 0x9E3779B9;
 
@@ -93,7 +93,7 @@ public final class FetchCoordinator implements AutoCloseable {
       return SHUTTING_DOWN;
     }
     if (waiting.size() >= maxWaiting) {
-      return new PartitionError(
+      return new Failure(
           ErrorCode.THROTTLED,
           "the broker holds %s of %s waiting fetches; retry later"
               .formatted(waiting.size(), maxWaiting));
@@ -138,7 +138,7 @@ public final class FetchCoordinator implements AutoCloseable {
     remaining.forEach(fetch -> fetch.complete(rejected(SHUTTING_DOWN)));
   }
 
-  FetchedData rejected(PartitionError error) {
+  FetchedData rejected(Failure error) {
     metrics.fetchErrors(error.code()).increment();
     return new FetchedData(error, List.of(), this);
   }

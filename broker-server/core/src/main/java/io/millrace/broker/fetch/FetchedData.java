@@ -1,12 +1,11 @@
 package io.millrace.broker.fetch;
 
+import io.millrace.broker.common.Status;
 import io.millrace.broker.log.FetchSlice;
-import io.millrace.broker.partition.PartitionError;
 import io.millrace.broker.partition.ReadResult;
 import java.util.List;
 import java.util.Objects;
 import java.util.concurrent.atomic.AtomicBoolean;
-import org.jspecify.annotations.Nullable;
 
 /**
  * The result of a fetch. Its batches hold segment files and heap. The receiver must call {@link
@@ -14,21 +13,20 @@ import org.jspecify.annotations.Nullable;
  */
 public final class FetchedData {
 
-  private final @Nullable PartitionError error;
+  private final Status status;
   private final List<ReadResult> results;
   private final FetchCoordinator coordinator;
   private final AtomicBoolean released = new AtomicBoolean();
 
-  FetchedData(
-      @Nullable PartitionError error, List<ReadResult> results, FetchCoordinator coordinator) {
-    this.error = error;
+  FetchedData(Status status, List<ReadResult> results, FetchCoordinator coordinator) {
+    this.status = status;
     this.results = results;
     this.coordinator = coordinator;
   }
 
-  /** Returns the error that failed the whole fetch, or null. */
-  public @Nullable PartitionError error() {
-    return error;
+  /** Returns the status of the fetch as a whole. */
+  public Status status() {
+    return status;
   }
 
   /** Returns one result per target in request order, or none if the whole fetch failed. */

@@ -1,5 +1,6 @@
 package io.millrace.broker.fetch;
 
+import io.millrace.broker.common.Failure;
 import io.millrace.broker.common.FatalErrorHandler;
 import io.millrace.broker.common.Futures;
 import io.millrace.broker.common.Scheduler;
@@ -7,7 +8,6 @@ import io.millrace.broker.common.SeededIdentity;
 import io.millrace.broker.partition.Callbacks;
 import io.millrace.broker.partition.FetchWaiter;
 import io.millrace.broker.partition.Partition;
-import io.millrace.broker.partition.PartitionError;
 import io.millrace.common.ErrorCode;
 import java.util.ArrayList;
 import java.util.List;
@@ -152,9 +152,7 @@ final class PendingFetch extends SeededIdentity implements FetchWaiter {
       }
     } catch (RuntimeException e) {
       LOG.error("Failed to serve a fetch", e);
-      complete(
-          coordinator.rejected(
-              new PartitionError(ErrorCode.SERVER_ERROR, "the fetch failed: " + e)));
+      complete(coordinator.rejected(new Failure(ErrorCode.SERVER_ERROR, "the fetch failed: " + e)));
     }
   }
 
@@ -182,7 +180,7 @@ final class PendingFetch extends SeededIdentity implements FetchWaiter {
 
   private void park() {
     parked = true;
-    if (coordinator.addWaiting(this) instanceof PartitionError error) {
+    if (coordinator.addWaiting(this) instanceof Failure error) {
       complete(coordinator.rejected(error));
       return;
     }

@@ -1,11 +1,9 @@
 package io.millrace.broker.group;
 
-import static java.util.Objects.requireNonNull;
-
 import com.google.protobuf.Int64Value;
 import com.google.protobuf.Message;
+import io.millrace.broker.common.Failure;
 import io.millrace.common.ErrorCode;
-import io.millrace.protocol.message.ErrorInfo;
 import java.util.List;
 import java.util.Set;
 import org.jspecify.annotations.Nullable;
@@ -79,10 +77,9 @@ final class AdminOperation {
       held = false;
       String text = "Group " + proposed.header.group() + " has changed since it was found idle";
       effects.add(Effect.fail(proposed.handle, ErrorCode.GROUP_ACTIVE, text));
-    } else {
+    } else if (end.status() instanceof Failure error) {
       held = false;
-      ErrorInfo error = requireNonNull(end.error());
-      effects.add(Effect.fail(proposed.handle, ErrorCode.of(error.getCode()), error.getText()));
+      effects.add(Effect.fail(proposed.handle, error.code(), error.message()));
     }
   }
 

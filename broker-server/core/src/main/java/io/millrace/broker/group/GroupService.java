@@ -1,6 +1,5 @@
 package io.millrace.broker.group;
 
-import static java.util.Objects.requireNonNull;
 import static java.util.concurrent.CompletableFuture.completedFuture;
 
 import com.google.protobuf.Int64Value;
@@ -18,6 +17,7 @@ import io.millrace.broker.cluster.metadata.TopicEntry;
 import io.millrace.broker.cluster.metadata.UsedPartitions;
 import io.millrace.broker.cluster.metadata.message.RegisterOffsets;
 import io.millrace.broker.cluster.metadata.message.RemoveGroup;
+import io.millrace.broker.common.Failure;
 import io.millrace.broker.common.FatalErrorHandler;
 import io.millrace.broker.common.RejectedException;
 import io.millrace.broker.limit.Quota;
@@ -235,9 +235,8 @@ public final class GroupService implements CoordinatorRuntime.Coordinator {
             result -> {
               if (result.stale()) {
                 throw new RejectedException(ErrorCode.NOT_READY, "The group has changed meanwhile");
-              } else if (!result.applied()) {
-                throw Errors.exception(requireNonNull(result.error()));
               }
+              result.status().throwIfFailed();
             });
   }
 
@@ -270,7 +269,7 @@ public final class GroupService implements CoordinatorRuntime.Coordinator {
               return completedFuture(null);
             },
             error -> {
-              callback.accept(Errors.response(error));
+              callback.accept(Errors.response(error.toInfo()));
               return completedFuture(null);
             }));
   }
@@ -384,11 +383,11 @@ public final class GroupService implements CoordinatorRuntime.Coordinator {
     }
     return code == ErrorCode.REJECTED
         ? ProposalResult.outdated()
-        : ProposalResult.failed(MetadataResults.errorInfo(result));
+        : ProposalResult.failed(MetadataResults.status(result));
   }
 
   private static ProposalResult updateFailed(ErrorCode code, Object cause) {
-    return ProposalResult.failed(Errors.info(code, "The group update failed: " + cause));
+    return ProposalResult.failed(new Failure(code, "The group update failed: " + cause));
   }
 
   private long nowMillis() {

@@ -5,12 +5,12 @@ import static java.util.concurrent.CompletableFuture.completedFuture;
 import io.millrace.broker.cluster.LeaderCaller;
 import io.millrace.broker.cluster.metadata.PartitionKey;
 import io.millrace.broker.cluster.metadata.TopicEntry;
+import io.millrace.broker.common.Failure;
 import io.millrace.broker.common.Futures;
+import io.millrace.broker.common.Status;
 import io.millrace.broker.common.Uuids;
 import io.millrace.broker.partition.Partition;
-import io.millrace.broker.partition.PartitionError;
 import io.millrace.broker.partition.PartitionLookup;
-import io.millrace.broker.partition.Status;
 import io.millrace.broker.state.Barriers;
 import io.millrace.protocol.batch.ControlType;
 import io.millrace.protocol.frame.ApiKind;
@@ -44,14 +44,14 @@ public record BarrierProgress(PartitionLookup partitions, LeaderCaller leaders) 
     UUID topicId = Uuids.of(request.getTopicId());
     Partition partition = partitions.find(topicId, number);
     if (partition == null) {
-      return completedFuture(failed(partitions.explainMissing(topicId, number)));
+      return completedFuture(failed(partitions.explainMissing(topicId, number).toInfo()));
     }
     // A deposed leader could report the progress from before an offset reset.
     CompletableFuture<Status> confirmed =
         request.getSeal() == 0 ? partition.confirmLeader() : seal(partition, request.getSeal());
     return confirmed.thenApply(
         status -> {
-          if (status instanceof PartitionError error) {
+          if (status instanceof Failure error) {
             return failed(Errors.info(error.code(), error.message()));
           }
           Barriers barriers = partition.holds().barriers();

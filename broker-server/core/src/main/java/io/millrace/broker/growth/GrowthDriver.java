@@ -3,7 +3,9 @@ package io.millrace.broker.growth;
 import io.millrace.broker.cluster.MetadataService;
 import io.millrace.broker.cluster.metadata.MetadataCommands;
 import io.millrace.broker.cluster.metadata.TopicEntry;
+import io.millrace.broker.common.Failure;
 import io.millrace.broker.common.Platform;
+import io.millrace.broker.common.Status;
 import io.millrace.broker.common.Uuids;
 import io.millrace.broker.partition.Partition;
 import io.millrace.broker.partition.PartitionLookup;
@@ -84,12 +86,15 @@ public record GrowthDriver(
     if (newestBarriers(topic).values().stream().filter(each -> each == count).count() < count) {
       return;
     }
-    String error =
+    Status status =
         metadata.submitAndWait(
             MetadataCommands.publishPartitions(topic.id(), count, topic.nextSeal()),
             COMMAND_MILLIS);
-    if (!error.isEmpty()) {
-      LOG.info("Failed to finish adding partitions to {}; will retry: {}", topic.name(), error);
+    if (status instanceof Failure error) {
+      LOG.info(
+          "Failed to finish adding partitions to {}; will retry: {}",
+          topic.name(),
+          error.message());
     }
   }
 

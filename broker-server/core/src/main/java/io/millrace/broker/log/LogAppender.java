@@ -1,7 +1,9 @@
 package io.millrace.broker.log;
 
+import io.millrace.broker.common.Failure;
 import io.millrace.broker.common.Mark;
 import io.millrace.broker.common.Probe;
+import io.millrace.broker.common.Status;
 import io.millrace.broker.log.segment.EpochTable;
 import io.millrace.broker.log.segment.IndexEntry;
 import io.millrace.broker.log.segment.LogSegment;
@@ -13,7 +15,6 @@ import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.util.ArrayList;
 import java.util.List;
-import org.jspecify.annotations.Nullable;
 
 /**
  * Writes entries to the active segment, rolls segments, and publishes the result to readers. It
@@ -60,9 +61,8 @@ final class LogAppender {
         throw new IllegalStateException(
             rejection(entry, "term " + entry.term() + " is outside " + range));
       }
-      String problem = batchProblem(entry.batch());
-      if (problem != null) {
-        throw new IllegalArgumentException(rejection(entry, problem));
+      if (checkBatch(entry.batch()) instanceof Failure problem) {
+        throw new IllegalArgumentException(rejection(entry, problem.message()));
       }
       minTerm = entry.term();
       index++;
@@ -73,20 +73,20 @@ final class LogAppender {
     return "Cannot append entry " + entry.index() + " to " + state.directory + ": " + reason;
   }
 
-  private static @Nullable String batchProblem(ByteBuffer batch) {
+  private static Status checkBatch(ByteBuffer batch) {
     int size = batch.remaining();
     if (size < BatchHeader.SIZE || BatchHeader.sizeInBytes(batch, batch.position()) != size) {
-      return "its " + size + " bytes are not exactly one batch";
+      return Failure.corrupt("its " + size + " bytes are not exactly one batch");
     }
     if (BatchHeader.isControl(batch, batch.position())) {
       int type = ControlBatch.typeOf(batch);
       if (type == ControlBatch.NO_TYPE
           || type == ControlType.SEGMENT_HEADER.code()
           || type == ControlType.SEGMENT_FOOTER.code()) {
-        return "control type " + type + " is not a log entry";
+        return Failure.corrupt("control type " + type + " is not a log entry");
       }
     }
-    return SegmentCursor.headerProblem(batch, batch.position());
+    return SegmentCursor.checkHeader(batch, batch.position());
   }
 
   /** Writes validated entries and makes them visible to readers. */

@@ -1,7 +1,6 @@
 package io.millrace.broker.monitor;
 
 import io.millrace.broker.cluster.LeaderDirectory;
-import io.millrace.broker.cluster.metadata.MetadataRaftGroup;
 import io.millrace.broker.cluster.metadata.MetadataState;
 import io.millrace.broker.cluster.metadata.RaftGroupId;
 import io.millrace.broker.cluster.metadata.ReplicaId;
@@ -42,7 +41,7 @@ public final class CatchUp {
   }
 
   public boolean isComplete(MetadataState state) {
-    return hasCaughtUp(MetadataRaftGroup.NAME)
+    return hasCaughtUp(RaftGroupId.METADATA_NAME)
         && state.raftGroupIds().stream()
             .filter(
                 id -> !id.isMetadata() && state.existingRaftGroup(id).voterBrokers().contains(self))

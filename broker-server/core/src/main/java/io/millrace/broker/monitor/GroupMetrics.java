@@ -58,7 +58,7 @@ public final class GroupMetrics {
 
   private void addLag(String group, TopicEntry topic, Partition partition) {
     GroupOffsetManager.Progress progress = partition.groups().read(group);
-    if (progress.error() != null) {
+    if (!progress.status().isOk()) {
       return; // Another broker may be the leader by now.
     }
     Tags tags = Tags.of("group", group, "topic", topic.name());

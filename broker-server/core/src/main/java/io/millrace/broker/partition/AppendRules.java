@@ -1,5 +1,6 @@
 package io.millrace.broker.partition;
 
+import io.millrace.broker.common.Status;
 import io.millrace.broker.state.Barriers;
 import io.millrace.broker.state.BatchId;
 import io.millrace.broker.time.ClusterClock;

@@ -1,7 +1,9 @@
 package io.millrace.broker.partition;
 
 import io.millrace.broker.common.Account;
+import io.millrace.broker.common.Failure;
 import io.millrace.broker.common.SharedBudget;
+import io.millrace.broker.common.Status;
 import io.millrace.broker.limit.Quota;
 import io.millrace.broker.state.GroupOffsets;
 import io.millrace.broker.state.GroupOutcome;
@@ -182,7 +184,7 @@ final class GroupCommandBatcher {
   private void complete(List<Waiting> batch, List<GroupOutcome> outcomes, Status status) {
     for (int i = 0; i < batch.size(); i++) {
       GroupReply reply =
-          status instanceof PartitionError error
+          status instanceof Failure error
               ? GroupReply.failed(error)
               : GroupReply.of(outcomes.get(i));
       count(batch.get(i).command, reply);
@@ -207,13 +209,13 @@ final class GroupCommandBatcher {
       abandoned = new ArrayList<>(waiting);
       waiting.clear();
     }
-    PartitionError stopped = id.error(ErrorCode.NOT_READY, "the replica is stopping; retry");
+    Failure stopped = id.error(ErrorCode.NOT_READY, "the replica is stopping; retry");
     abandoned.forEach(each -> Callbacks.run(each.done, GroupReply.failed(stopped)));
   }
 
   private void count(GroupCommand command, GroupReply reply) {
-    if (reply.error() != null) {
-      environment.metrics().countIfFenced(reply.error());
+    if (reply.status() instanceof Failure error) {
+      environment.metrics().countIfFenced(error);
     } else if (command.hasCommit()) {
       environment.metrics().offsetCommits.increment();
     }

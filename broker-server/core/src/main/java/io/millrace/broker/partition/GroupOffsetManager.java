@@ -1,5 +1,7 @@
 package io.millrace.broker.partition;
 
+import io.millrace.broker.common.Failure;
+import io.millrace.broker.common.Status;
 import io.millrace.broker.io.DiskSpace;
 import io.millrace.broker.limit.Limit;
 import io.millrace.broker.limit.LimitExceededException;
@@ -43,13 +45,13 @@ public final class GroupOffsetManager {
   /**
    * A group's progress in this partition.
    *
-   * @param error null on success; otherwise the other values must not be used
+   * @param status OK on success; otherwise the other values must not be used
    * @param fetchedUpTo the offset after the last record sent to the claim's holder, or -1 if
    *     unknown
    * @param lagMillis the age of the oldest unprocessed record
    */
   public record Progress(
-      @Nullable PartitionError error,
+      Status status,
       GroupOffsets offsets,
       long logStartOffset,
       long highWatermark,
@@ -70,7 +72,7 @@ public final class GroupOffsetManager {
   /** Kept in memory for diagnostics only. A new leader learns it from the next fetch. */
   private record FetchPosition(long claimEpoch, long term, long offset) {}
 
-  private final Partition partition;
+  private final PartitionView partition;
   private final ConsumerGroupTable table;
   private final PartitionEnvironment environment;
   private final GroupCommandBatcher batcher;
@@ -78,7 +80,7 @@ public final class GroupOffsetManager {
   private final Map<String, FetchPosition> fetchPositions = new ConcurrentHashMap<>();
 
   GroupOffsetManager(
-      Partition partition,
+      PartitionView partition,
       ConsumerGroupTable table,
       Sequencer sequencer,
       PartitionEnvironment environment) {
@@ -144,7 +146,7 @@ public final class GroupOffsetManager {
   }
 
   private void submit(GroupCommand.Builder command, Status valid, Consumer<GroupReply> done) {
-    if (partition.checkLeader().andThen(() -> valid) instanceof PartitionError error) {
+    if (partition.checkLeader().andThen(() -> valid) instanceof Failure error) {
       environment.metrics().countIfFenced(error);
       Callbacks.run(done, GroupReply.failed(error));
     } else if (command.hasErase()) {
@@ -197,9 +199,8 @@ public final class GroupOffsetManager {
     if (commit.hasTransaction() && commit.getRelease()) {
       return malformed(group, "a commit in a transaction cannot release the claim");
     }
-    String problem = ProcessedOffsets.validate(commit);
-    if (problem != null) {
-      return malformed(group, problem);
+    if (ProcessedOffsets.validate(commit) instanceof Failure error) {
+      return malformed(group, error.message());
     }
     DiskSpace disk = environment.diskSpace();
     if (!disk.admitsCommits()) {
@@ -224,11 +225,11 @@ public final class GroupOffsetManager {
     return Status.OK;
   }
 
-  private PartitionError malformed(String group, String message) {
+  private Failure malformed(String group, String message) {
     return error(ErrorCode.MALFORMED_REQUEST, group, message);
   }
 
-  private PartitionError error(ErrorCode code, String group, String message) {
+  private Failure error(ErrorCode code, String group, String message) {
     return partition.id().error(code, "group %s: %s", group, message);
   }
 
@@ -292,7 +293,7 @@ public final class GroupOffsetManager {
 
   /**
    * Returns the group's progress. It is certain to be current only after {@link
-   * Partition#confirmLeader}.
+   * PartitionView#confirmLeader}.
    */
   public Progress read(String group) {
     Status leading = partition.checkLeader();
@@ -302,8 +303,8 @@ public final class GroupOffsetManager {
     long end = partition.highWatermark();
     long lag = processed == null ? 0 : lag(processed, start, end);
     long age = processed == null || lag == 0 ? 0 : ageMillis(firstUnprocessed(processed));
-    PartitionError error = leading.andThen(partition::checkQuorumContact).errorOrNull();
-    return new Progress(error, offsets, start, end, fetchedUpTo(group, offsets), lag, age);
+    Status status = leading.andThen(partition::checkQuorumContact);
+    return new Progress(status, offsets, start, end, fetchedUpTo(group, offsets), lag, age);
   }
 
   private long ageMillis(long offset) {

@@ -1,6 +1,8 @@
 package io.millrace.broker.partition;
 
 import io.millrace.broker.common.ByteBudget;
+import io.millrace.broker.common.Failure;
+import io.millrace.broker.common.Status;
 import io.millrace.broker.io.DiskSpace;
 import io.millrace.broker.raft.RaftGroup;
 import io.millrace.common.DeadLetterNames;
@@ -121,7 +123,7 @@ final class InFlightProposals {
     return Status.OK;
   }
 
-  private PartitionError throttled(long used, long limit, String unit) {
+  private Failure throttled(long used, long limit, String unit) {
     return id.error(
         ErrorCode.THROTTLED,
         "%s of %s %s are waiting for replication or the disk; retry later",

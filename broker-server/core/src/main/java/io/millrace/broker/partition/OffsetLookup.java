@@ -1,5 +1,7 @@
 package io.millrace.broker.partition;
 
+import io.millrace.broker.common.Failure;
+import io.millrace.broker.common.Status;
 import io.millrace.broker.log.PartitionLog;
 import io.millrace.broker.log.segment.CorruptLogException;
 import io.millrace.common.ErrorCode;
@@ -11,7 +13,7 @@ import java.util.concurrent.CompletableFuture;
  * Finds an offset in a partition by position, term or time. Only the leader does. Thread-safe, and
  * non-blocking unless documented.
  */
-public record OffsetLookup(Partition partition) {
+public record OffsetLookup(PartitionView partition) {
 
   /**
    * The result of a lookup.
@@ -32,7 +34,7 @@ public record OffsetLookup(Partition partition) {
   }
 
   /**
-   * Returns the high watermark, once {@link Partition#confirmLeader} has succeeded. It is above
+   * Returns the high watermark, once {@link PartitionView#confirmLeader} has succeeded. It is above
    * every record acknowledged before this call.
    */
   public CompletableFuture<Result> latest() {
@@ -73,7 +75,7 @@ public record OffsetLookup(Partition partition) {
 
   /** Returns the record or an error, or nothing if all records are older. */
   private Optional<Result> search(long timestampMillis, long end) {
-    if (partition.checkLeader() instanceof PartitionError error) {
+    if (partition.checkLeader() instanceof Failure error) {
       return Optional.of(Result.of(error, -1));
     }
     long start = partition.logStartOffset();

@@ -5,6 +5,8 @@ import static java.util.Objects.requireNonNull;
 import com.google.protobuf.ByteString;
 import com.google.protobuf.MessageLite;
 import io.millrace.broker.common.ByteBudget;
+import io.millrace.broker.common.Failure;
+import io.millrace.broker.common.Status;
 import io.millrace.broker.limit.Quota;
 import io.millrace.broker.log.FsyncPolicy;
 import io.millrace.broker.log.PartitionLog;
@@ -34,6 +36,7 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.function.Consumer;
+import java.util.function.Function;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -62,7 +65,7 @@ import org.jspecify.annotations.Nullable;
  * thread-safe and do not block unless documented. Callbacks run exactly once, on any thread,
  * possibly before the method returns. All state is rebuilt from the checkpoint and the log.
  */
-public final class Partition implements ReplicaStateMachine {
+public final class Partition implements PartitionView, ReplicaStateMachine {
 
   private final PartitionId id;
   private final PartitionEnvironment environment;
@@ -78,7 +81,7 @@ public final class Partition implements ReplicaStateMachine {
   private final PartitionTransactions transactions;
   private final List<Quota> quotas = new CopyOnWriteArrayList<>();
   private final Set<FetchWaiter> waiters = ConcurrentHashMap.newKeySet();
-  private volatile @Nullable PartitionError stopReason;
+  private volatile @Nullable Failure stopReason;
 
   // Written by the apply thread and read by all threads.
   private volatile long highWatermark;
@@ -91,13 +94,18 @@ public final class Partition implements ReplicaStateMachine {
   private long appliedTerm;
   private long notifiedHighWatermark;
 
-  /** Creates an empty replica. The caller keeps ownership of the Raft group and the log. */
+  /**
+   * Creates an empty replica. The caller keeps ownership of the Raft group and the log.
+   *
+   * @param modules creates the state of each module for a replica, by the type of its entries
+   */
   public Partition(
       PartitionId id,
       PartitionSettings settings,
       PartitionEnvironment environment,
       RaftGroup raft,
-      PartitionLog log) {
+      PartitionLog log,
+      Function<Partition, Map<ControlType, PartitionExtension>> modules) {
     this.id = id;
     this.environment = environment;
     this.raft = raft;
@@ -110,7 +118,7 @@ public final class Partition implements ReplicaStateMachine {
                     environment.producerOwners().get(),
                     id.topicName())),
             new ConsumerGroupTable(viewOf(environment.offsetMemory())));
-    this.extensions = environment.extensions().apply(this);
+    this.extensions = modules.apply(this);
     this.transactions =
         (PartitionTransactions) requireNonNull(extensions.get(ControlType.TRANSACTION));
     this.rules =
@@ -178,67 +186,48 @@ public final class Partition implements ReplicaStateMachine {
   // Reads
 
   public PartitionReader reader() {
-    return new PartitionReader(this);
+    return new PartitionReader(this, groups);
   }
 
-  PartitionError aboveHighWatermark(long offset, long end) {
-    String message = "offset %s is above the high watermark %s";
-    return id.error(ErrorCode.OFFSET_OUT_OF_RANGE, message, offset, end);
-  }
-
-  /** Describes a failed read, and starts a repair if corruption caused it. */
-  public PartitionError readFailed(long offset, Exception cause) {
+  @Override
+  public Failure readFailed(long offset, Exception cause) {
     if (cause instanceof CorruptLogException corruption) {
       raft.reportCorruption(corruption);
     }
     return id.error(ErrorCode.STORAGE_ERROR, "cannot read offset %s: %s", offset, cause);
   }
 
-  /** Checks that this replica considers itself the leader. */
+  @Override
   public Status checkLeader() {
     if (stopReason != null) {
       return stopReason;
     }
     // Ask Raft too, because the apply thread may be blocked on the disk and miss a step-down.
-    return leaderTerm == 0 || !raft.isLeader() ? PartitionError.notLeader(id, raft) : Status.OK;
+    return leaderTerm == 0 || !raft.isLeader() ? id.notLeader(raft) : Status.OK;
   }
 
-  /**
-   * Like {@link #checkLeader}, but also fails while a majority appears to be down. It suits
-   * statistics and requests that take effect through the log, but does not rule out stale reads.
-   */
+  @Override
   public Status checkQuorumContact() {
     return raft.hasQuorumContact() ? checkLeader() : unconfirmed();
   }
 
-  /**
-   * Asks a majority whether it still follows this leader ({@link RaftGroup#confirmLeadership}).
-   * State that is read after a success includes every write acknowledged before this call. Without
-   * the round, a leader that does not know that it was deposed would report old state as current:
-   *
-   * <pre>
-   * broker 1   leads with high watermark 10, and is isolated
-   * broker 2   is elected, and acknowledges offset 10
-   * broker 1   reports 10 as the latest offset, so a reader that stops there misses the record
-   * </pre>
-   *
-   * @return a future whose dependent actions must not block
-   */
+  @Override
   public CompletableFuture<Status> confirmLeader() {
     return confirmLeader(leaderTerm);
   }
 
-  /** Confirms that this replica still leads in the term in which the caller has read some state. */
+  @Override
   public CompletableFuture<Status> confirmLeader(long term) {
-    if (checkLeader() instanceof PartitionError error) {
+    if (checkLeader() instanceof Failure error) {
       return CompletableFuture.completedFuture(error);
     }
     return raft.confirmLeadership()
         .thenApply(confirmed -> confirmed != 0 && confirmed == term ? Status.OK : unconfirmed());
   }
 
-  PartitionError unconfirmed() {
-    if (checkLeader() instanceof PartitionError error) {
+  @Override
+  public Failure unconfirmed() {
+    if (checkLeader() instanceof Failure error) {
       return error;
     }
     return id.error(
@@ -468,7 +457,7 @@ public final class Partition implements ReplicaStateMachine {
     stop(id.error(ErrorCode.UNKNOWN_PARTITION, "the partition is no longer on this broker"));
   }
 
-  private void stop(PartitionError reason) {
+  private void stop(Failure reason) {
     if (stopReason == null) {
       stopReason = reason;
     }
@@ -480,6 +469,7 @@ public final class Partition implements ReplicaStateMachine {
 
   // Accessors
 
+  @Override
   public PartitionId id() {
     return id;
   }
@@ -492,6 +482,7 @@ public final class Partition implements ReplicaStateMachine {
     return rules;
   }
 
+  @Override
   public BarrierHolds holds() {
     return holds;
   }
@@ -505,6 +496,7 @@ public final class Partition implements ReplicaStateMachine {
     return requireNonNull(extensions.get(type));
   }
 
+  @Override
   public PartitionTransactions transactions() {
     return transactions;
   }
@@ -518,6 +510,7 @@ public final class Partition implements ReplicaStateMachine {
     return groups;
   }
 
+  @Override
   public PartitionLog log() {
     return log;
   }
@@ -540,7 +533,7 @@ public final class Partition implements ReplicaStateMachine {
     return hasProposalsInFlight() && !raft.votersLowOnSpace().isEmpty();
   }
 
-  /** Returns the first readable offset. */
+  @Override
   public long logStartOffset() {
     return Math.max(logStartOffset, log.firstStoredOffset());
   }
@@ -550,15 +543,12 @@ public final class Partition implements ReplicaStateMachine {
     return logStartOffset;
   }
 
-  /** Returns the offset after the last committed record that this replica has applied. */
+  @Override
   public long highWatermark() {
     return highWatermark;
   }
 
-  /**
-   * Returns the last stable offset (KIP-98): the first offset of any open transaction, or else the
-   * high watermark. Every record below it is either committed or aborted for good.
-   */
+  @Override
   public long lastStableOffset() {
     return lastStableOffset(logStartOffset());
   }
@@ -569,17 +559,17 @@ public final class Partition implements ReplicaStateMachine {
     return Math.min(end, Math.max(start, transactions.firstOpenOffset()));
   }
 
-  /** Returns the offset after the last record that is both committed and written locally. */
+  @Override
   public long readableEnd() {
     return Math.min(highWatermark, log.logEndOffset());
   }
 
-  /** Returns the term in which this replica serves as the leader, or 0 if it does not. */
+  @Override
   public long leaderTerm() {
     return leaderTerm;
   }
 
-  /** Returns the time of the last applied TIME entry, or 0 if there is none. */
+  @Override
   public long logTime() {
     return logTime;
   }

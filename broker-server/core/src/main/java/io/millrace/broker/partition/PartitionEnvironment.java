@@ -9,9 +9,6 @@ import io.millrace.broker.io.DiskSpace;
 import io.millrace.broker.limit.Quota;
 import io.millrace.broker.state.ProducerOwners;
 import io.millrace.broker.time.ClusterClock;
-import io.millrace.protocol.batch.ControlType;
-import java.util.Map;
-import java.util.function.Function;
 import java.util.function.Supplier;
 
 /**
@@ -22,7 +19,6 @@ import java.util.function.Supplier;
  * @param commandBudget heap for claims and commits that wait for replication, shared among users
  * @param offsetMemory heap for the offsets of consumer groups, shared among users
  * @param producerMemory heap for the state of producers, shared among their owners
- * @param extensions creates the state of each module for a replica, by the type of its entries
  */
 public record PartitionEnvironment(
     ClusterClock clock,
@@ -35,5 +31,4 @@ public record PartitionEnvironment(
     Supplier<ProducerOwners> producerOwners,
     PartitionMetrics metrics,
     EventLog events,
-    FatalErrorHandler fatalErrorHandler,
-    Function<Partition, Map<ControlType, PartitionExtension>> extensions) {}
+    FatalErrorHandler fatalErrorHandler) {}

@@ -1,7 +1,10 @@
 package io.millrace.broker.partition;
 
 import com.google.protobuf.ByteString;
+import io.millrace.broker.common.Failure;
 import io.millrace.broker.common.Uuids;
+import io.millrace.broker.raft.ProposalFailure;
+import io.millrace.broker.raft.RaftGroup;
 import io.millrace.common.ErrorCode;
 import java.util.UUID;
 import org.jspecify.annotations.Nullable;
@@ -14,12 +17,44 @@ public record PartitionId(UUID topicId, int partition, String topicName) {
   }
 
   /** Creates an error whose message starts with the name of this partition. */
-  public PartitionError error(ErrorCode code, String format, @Nullable Object... args) {
-    return new PartitionError(code, this + ": " + format.formatted(args));
+  public Failure error(ErrorCode code, String format, @Nullable Object... args) {
+    return new Failure(code, this + ": " + format.formatted(args));
   }
 
   @Override
   public String toString() {
     return topicName + "-" + partition;
+  }
+
+  /** Distinguishes a follower from a new leader that is still applying earlier entries. */
+  Failure notLeader(RaftGroup raft) {
+    if (raft.isLeader()) {
+      return error(ErrorCode.NOT_READY, "the leader of term %s is catching up", raft.term());
+    }
+    int leader = raft.leader();
+    String hint = leader == 0 ? "no leader is known" : "the leader is broker " + leader;
+    return new Failure(
+        ErrorCode.NOT_LEADER,
+        this + ": this broker is not the leader; " + hint,
+        leader,
+        raft.term());
+  }
+
+  Failure proposalFailed(RaftGroup raft, ProposalFailure failure) {
+    if (!failure.certainlyNotAppended()) {
+      return outcomeUnknown(failure.reason());
+    }
+    Failure error = notLeader(raft);
+    String message = error.message() + "; nothing was appended: " + failure.reason();
+    return new Failure(error.code(), message, error.leaderId(), error.leaderTerm());
+  }
+
+  Failure outcomeUnknown(String reason) {
+    return error(ErrorCode.OUTCOME_UNKNOWN, "%s; the write may have been stored", reason);
+  }
+
+  Failure aboveHighWatermark(long offset, long end) {
+    String message = "offset %s is above the high watermark %s";
+    return error(ErrorCode.OFFSET_OUT_OF_RANGE, message, offset, end);
   }
 }

@@ -1,8 +1,7 @@
 package io.millrace.broker.partition;
 
+import io.millrace.broker.common.Failure;
 import io.millrace.common.ErrorCode;
-import io.millrace.protocol.frame.Errors;
-import io.millrace.protocol.message.ErrorInfo;
 import java.util.Collection;
 import java.util.List;
 import java.util.UUID;
@@ -20,8 +19,8 @@ public interface PartitionLookup {
   }
 
   /** Returns the error to report when {@link #find} returns null. */
-  default ErrorInfo explainMissing(UUID topicId, int partition) {
-    return Errors.info(
+  default Failure explainMissing(UUID topicId, int partition) {
+    return new Failure(
         ErrorCode.UNKNOWN_PARTITION,
         "partition " + partition + " of topic id " + topicId + " is not on this broker");
   }

@@ -1,9 +1,11 @@
 package io.millrace.broker.partition;
 
 import io.millrace.broker.common.EventLog;
+import io.millrace.broker.common.Failure;
 import io.millrace.broker.common.FatalErrorHandler;
 import io.millrace.broker.common.Mark;
 import io.millrace.broker.common.Probe;
+import io.millrace.broker.common.Status;
 import io.millrace.broker.log.LogPrefix.SegmentStats;
 import io.millrace.broker.log.PartitionLog;
 import io.millrace.broker.raft.RaftGroup;
@@ -59,7 +61,7 @@ public final class PartitionMaintenance {
 
   /** Deletes the records below an offset on all replicas. */
   public void deleteRecords(long beforeOffset, Consumer<Status> done) {
-    if (partition.checkLeader() instanceof PartitionError error) {
+    if (partition.checkLeader() instanceof Failure error) {
       Callbacks.run(done, error);
     } else if (beforeOffset < 0) {
       Callbacks.run(
@@ -90,7 +92,7 @@ public final class PartitionMaintenance {
     if (!confirmed.isOk()) {
       Callbacks.run(done, confirmed);
     } else if (beforeOffset > end) {
-      Callbacks.run(done, partition.aboveHighWatermark(beforeOffset, end));
+      Callbacks.run(done, partition.id().aboveHighWatermark(beforeOffset, end));
     } else {
       deleteRecords(beforeOffset, done); // The high watermark has just advanced.
     }
@@ -198,7 +200,7 @@ public final class PartitionMaintenance {
   }
 
   private void logIfFailed(Status status) {
-    if (status instanceof PartitionError error) {
+    if (status instanceof Failure error) {
       LOG.debug("Did not append a control entry to {}", error.message());
     }
   }

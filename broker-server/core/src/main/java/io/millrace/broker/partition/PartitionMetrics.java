@@ -3,6 +3,7 @@ package io.millrace.broker.partition;
 import io.micrometer.core.instrument.Counter;
 import io.micrometer.core.instrument.MeterRegistry;
 import io.micrometer.core.instrument.Timer;
+import io.millrace.broker.common.Failure;
 import io.millrace.broker.common.Meters;
 import io.millrace.common.ErrorCode;
 import java.util.Map;
@@ -99,7 +100,7 @@ public final class PartitionMetrics {
     return counter("millrace.fetch.errors", "Failed fetches of partitions", "error", code.name());
   }
 
-  public void countIfFenced(PartitionError error) {
+  public void countIfFenced(Failure error) {
     if (error.code() == ErrorCode.CLAIM_FENCED || error.code() == ErrorCode.NOT_CLAIMED) {
       fenced.increment();
     }

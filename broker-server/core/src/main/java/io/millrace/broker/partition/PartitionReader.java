@@ -1,5 +1,7 @@
 package io.millrace.broker.partition;
 
+import io.millrace.broker.common.Failure;
+import io.millrace.broker.common.Status;
 import io.millrace.broker.log.AbortedOffsets;
 import io.millrace.broker.log.FetchSlice;
 import io.millrace.broker.log.PartitionLog;
@@ -22,7 +24,7 @@ import java.util.List;
  *
  * <p>Thread-safe.
  */
-public record PartitionReader(Partition partition) {
+public record PartitionReader(PartitionView partition, GroupOffsetManager groups) {
 
   /**
    * Who reads, and from where.
@@ -47,14 +49,13 @@ public record PartitionReader(Partition partition) {
    * the limit on records or bytes is not positive, this only compares offsets, and may run on any
    * thread.
    *
-   * @param confirmed whether {@link Partition#confirmLeader} has succeeded since the request
+   * @param confirmed whether {@link PartitionView#confirmLeader} has succeeded since the request
    *     arrived. If not, a position above the high watermark may be valid on a newer leader. The
    *     error is then retriable, because {@code OFFSET_OUT_OF_RANGE} would make a consumer reset
    *     its position.
    */
   public ReadResult read(Request request, boolean confirmed, ReadLimits limits) {
-    if (partition.checkLeader().andThen(() -> checkClaim(request))
-        instanceof PartitionError error) {
+    if (partition.checkLeader().andThen(() -> checkClaim(request)) instanceof Failure error) {
       return ReadResult.failed(error);
     }
     long position = request.position;
@@ -88,14 +89,14 @@ public record PartitionReader(Partition partition) {
   /** Notes for a group's diagnostics that its member was sent all records below an offset. */
   public void recordSent(Request request, long offset) {
     if (!request.group.isEmpty()) {
-      partition.groups().fetched(request.group, request.claimEpoch, offset);
+      groups.fetched(request.group, request.claimEpoch, offset);
     }
   }
 
   private Status checkClaim(Request request) {
     return request.group.isEmpty()
         ? Status.OK
-        : partition.groups().checkClaim(request.group, request.claimEpoch);
+        : groups.checkClaim(request.group, request.claimEpoch);
   }
 
   /**
@@ -126,7 +127,7 @@ public record PartitionReader(Partition partition) {
     }
     if (position > end) {
       return ReadResult.failed(
-          confirmed ? partition.aboveHighWatermark(position, end) : partition.unconfirmed());
+          confirmed ? partition.id().aboveHighWatermark(position, end) : partition.unconfirmed());
     }
     return ReadResult.empty(position, position < end);
   }
@@ -158,7 +159,7 @@ public record PartitionReader(Partition partition) {
       skipped.add(OffsetRange.newBuilder().setFirst(request.position).setEnd(from).build());
     }
     if (from == end) {
-      return new ReadResult(null, null, skipped, end, false);
+      return new ReadResult(Status.OK, null, skipped, end, false);
     }
     FetchSlice slice;
     try {
@@ -168,10 +169,10 @@ public record PartitionReader(Partition partition) {
     }
     if (slice.isEmpty()) {
       slice.release();
-      return new ReadResult(null, null, skipped, from, true);
+      return new ReadResult(Status.OK, null, skipped, from, true);
     }
     skipped.addAll(slice.skipped());
-    return new ReadResult(null, slice, skipped, slice.nextOffset(), slice.nextOffset() < end);
+    return new ReadResult(Status.OK, slice, skipped, slice.nextOffset(), slice.nextOffset() < end);
   }
 
   /** Reads from the compacted file, which has no aborted records, or else from the segments. */

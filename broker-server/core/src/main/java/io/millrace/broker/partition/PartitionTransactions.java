@@ -1,5 +1,7 @@
 package io.millrace.broker.partition;
 
+import io.millrace.broker.common.Failure;
+import io.millrace.broker.common.Status;
 import io.millrace.broker.log.AbortedOffsets;
 import io.millrace.broker.state.BatchId;
 import io.millrace.broker.state.GroupOutcome;
@@ -28,7 +30,7 @@ public interface PartitionTransactions extends PartitionExtension {
    */
   default void enlist(TransactionRef transaction, int bytes, Consumer<Status> then) {
     String message = "this broker does not have the module millrace-transaction";
-    then.accept(new PartitionError(ErrorCode.UNKNOWN_API, message));
+    then.accept(new Failure(ErrorCode.UNKNOWN_API, message));
   }
 
   /**

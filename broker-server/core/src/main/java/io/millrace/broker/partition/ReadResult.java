@@ -1,5 +1,7 @@
 package io.millrace.broker.partition;
 
+import io.millrace.broker.common.Failure;
+import io.millrace.broker.common.Status;
 import io.millrace.broker.log.FetchSlice;
 import io.millrace.protocol.message.OffsetRange;
 import java.util.List;
@@ -8,7 +10,7 @@ import org.jspecify.annotations.Nullable;
 /**
  * What a {@link PartitionReader} has found. Its owner must release the slice exactly once.
  *
- * @param error null if the position is valid
+ * @param status OK if the position is valid
  * @param slice the batches, or null if there are none
  * @param skipped the aborted records that were left out
  * @param nextOffset where the consumer continues. After an error it is -1, unless retention or
@@ -16,21 +18,21 @@ import org.jspecify.annotations.Nullable;
  * @param hasMore whether the consumer could already read on from there
  */
 public record ReadResult(
-    @Nullable PartitionError error,
+    Status status,
     @Nullable FetchSlice slice,
     List<OffsetRange> skipped,
     long nextOffset,
     boolean hasMore) {
 
   public static ReadResult empty(long position, boolean hasMore) {
-    return new ReadResult(null, null, List.of(), position, hasMore);
+    return new ReadResult(Status.OK, null, List.of(), position, hasMore);
   }
 
-  public static ReadResult failed(PartitionError error) {
+  public static ReadResult failed(Failure error) {
     return failed(error, -1);
   }
 
-  static ReadResult failed(PartitionError error, long nextOffset) {
+  static ReadResult failed(Failure error, long nextOffset) {
     return new ReadResult(error, null, List.of(), nextOffset, false);
   }
 

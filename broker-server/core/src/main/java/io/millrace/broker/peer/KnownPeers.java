@@ -1,10 +1,13 @@
 package io.millrace.broker.peer;
 
+import io.millrace.broker.common.Failure;
+import io.millrace.broker.common.Status;
 import io.millrace.broker.datadir.DataDirectory;
 import io.millrace.broker.datadir.DataLayout;
 import io.millrace.broker.datadir.LocalBroker;
 import io.millrace.broker.datadir.MirroredProperties;
 import io.millrace.broker.io.Disk;
+import io.millrace.common.ErrorCode;
 import io.millrace.protocol.message.PeerHelloRequest;
 import java.io.IOException;
 import java.util.Map;
@@ -70,14 +73,16 @@ public final class KnownPeers implements PeerNetwork.PeerCheck {
   }
 
   @Override
-  public @Nullable String checkIncarnation(int brokerId, String incarnation) {
+  public Status checkIncarnation(int brokerId, String incarnation) {
     Registration known = registrations.get(brokerId);
     if (known == null || known.incarnation().equals(incarnation)) {
-      return null;
+      return Status.OK;
     }
-    return ("broker %s has data directory %s, but is registered with %s; restore that directory,"
-            + " or format an empty one with `broker format --join`")
-        .formatted(brokerId, incarnation, known.incarnation());
+    return new Failure(
+        ErrorCode.INCARNATION_MISMATCH,
+        ("broker %s has data directory %s, but is registered with %s; restore that directory,"
+                + " or format an empty one with `broker format --join`")
+            .formatted(brokerId, incarnation, known.incarnation()));
   }
 
   /**

@@ -2,6 +2,8 @@ package io.millrace.broker.peer;
 
 import com.google.protobuf.ByteString;
 import com.google.protobuf.Message;
+import io.millrace.broker.common.Failure;
+import io.millrace.broker.common.Status;
 import io.millrace.broker.credentials.ClusterSecret;
 import io.millrace.broker.credentials.PeerTls;
 import io.millrace.broker.credentials.PeerTranscript;
@@ -13,7 +15,6 @@ import io.millrace.protocol.message.PeerHelloRequest;
 import io.millrace.protocol.message.PeerHelloResponse;
 import io.millrace.protocol.message.PeerProofRequest;
 import io.millrace.protocol.message.PeerProofResponse;
-import io.millrace.protocol.message.ResponseContext;
 import io.netty.handler.ssl.SslHandler;
 import java.net.InetSocketAddress;
 import java.util.function.Consumer;
@@ -74,9 +75,9 @@ final class OutgoingHandshake {
    * Starts the handshake.
    *
    * @param tls if present, its certificate must identify the peer
-   * @param onComplete called once with an error message, or with null on success
+   * @param onComplete called once
    */
-  void begin(@Nullable SslHandler tls, Sender sender, Consumer<@Nullable String> onComplete) {
+  void begin(@Nullable SslHandler tls, Sender sender, Consumer<Status> onComplete) {
     if (tls == null) {
       exchange(sender, onComplete);
       return;
@@ -84,38 +85,39 @@ final class OutgoingHandshake {
     tls.handshakeFuture()
         .addListener(
             done -> {
-              String error = checkTls(tls, done.cause());
-              if (error == null) {
+              Status status = checkTls(tls, done.cause());
+              if (status.isOk()) {
                 exchange(sender, onComplete);
               } else {
-                onComplete.accept(error);
+                onComplete.accept(status);
               }
             });
   }
 
-  private @Nullable String checkTls(SslHandler tls, @Nullable Throwable failure) {
+  private Status checkTls(SslHandler tls, @Nullable Throwable failure) {
     return failure == null
         ? PeerTls.checkName(PeerTls.peerNames(tls), brokerId)
-        : "TLS handshake failed (%s); check peer.tls.* on both brokers"
-            .formatted(PeerTls.rootCause(failure));
+        : Failure.rejected(
+            "TLS handshake failed (%s); check peer.tls.* on both brokers"
+                .formatted(PeerTls.rootCause(failure)));
   }
 
-  private void exchange(Sender sender, Consumer<@Nullable String> onComplete) {
+  private void exchange(Sender sender, Consumer<Status> onComplete) {
     sender.send(
         ApiKind.PEER_HELLO,
         hello,
         handler(
             frame -> onHelloResponse(frame.header(PeerHelloResponse.parser())),
-            error -> {
-              if (error == null) {
+            status -> {
+              if (status.isOk()) {
                 prove(sender, onComplete);
               } else {
-                onComplete.accept(error);
+                onComplete.accept(status);
               }
             }));
   }
 
-  private void prove(Sender sender, Consumer<@Nullable String> onComplete) {
+  private void prove(Sender sender, Consumer<Status> onComplete) {
     sender.send(
         ApiKind.PEER_PROOF,
         proof(),
@@ -123,24 +125,24 @@ final class OutgoingHandshake {
   }
 
   private static PeerNetwork.ResponseHandler handler(
-      Function<Frame, @Nullable String> check, Consumer<@Nullable String> onComplete) {
+      Function<Frame, Status> check, Consumer<Status> onComplete) {
     return new PeerNetwork.ResponseHandler() {
       @Override
       public void onResponse(Frame frame) {
-        String error;
+        Status status;
         try {
-          error = check.apply(frame);
+          status = check.apply(frame);
         } catch (MalformedFrameException e) {
-          error = "malformed handshake response: " + e.getMessage();
+          status = Failure.rejected("malformed handshake response: " + e.getMessage());
         } finally {
           frame.release();
         }
-        onComplete.accept(error);
+        onComplete.accept(status);
       }
 
       @Override
       public void onFailure(PeerRequestException failure) {
-        onComplete.accept(failure.text());
+        onComplete.accept(new Failure(failure.code(), failure.text()));
       }
     };
   }
@@ -150,19 +152,21 @@ final class OutgoingHandshake {
   }
 
   /** Checks the response to PEER_HELLO. */
-  @Nullable String onHelloResponse(PeerHelloResponse response) {
+  Status onHelloResponse(PeerHelloResponse response) {
     if (response.getContext().hasError()) {
-      return error(response.getContext());
+      return Failure.rejected(response.getContext().getError().getText());
     }
     if (response.getBrokerId() != brokerId) {
-      return "found broker %s at the address of broker %s; correct cluster.brokers"
-          .formatted(response.getBrokerId(), brokerId);
+      return Failure.rejected(
+          "found broker %s at the address of broker %s; correct cluster.brokers"
+              .formatted(response.getBrokerId(), brokerId));
     }
     if (response.getNonce().size() != ClusterSecret.BYTES) {
-      return "its nonce has " + response.getNonce().size() + " bytes, not " + ClusterSecret.BYTES;
+      return Failure.rejected(
+          "its nonce has " + response.getNonce().size() + " bytes, not " + ClusterSecret.BYTES);
     }
     transcript = new PeerTranscript(hello, brokerId, response);
-    return null;
+    return Status.OK;
   }
 
   PeerProofRequest proof() {
@@ -172,20 +176,17 @@ final class OutgoingHandshake {
   }
 
   /** Checks the response to PEER_PROOF. */
-  @Nullable String onProofResponse(PeerProofResponse response) {
+  Status onProofResponse(PeerProofResponse response) {
     if (response.getContext().hasError()) {
-      return error(response.getContext());
+      return Failure.rejected(response.getContext().getError().getText());
     }
     if (!transcript.isAcceptorProof(response.getProof().toByteArray(), secret)) {
-      return "it does not know the secret of this cluster; give all brokers the same"
-          + " cluster.secret.file";
+      return Failure.rejected(
+          "it does not know the secret of this cluster; give all brokers the same"
+              + " cluster.secret.file");
     }
     // Checked last. If the local knowledge is stale, the peer has now learned this broker's address
     // and will connect with its newer registration.
     return check.checkIncarnation(brokerId, transcript.response().getIncarnation());
-  }
-
-  private static String error(ResponseContext context) {
-    return context.getError().getText();
   }
 }

@@ -2,6 +2,7 @@ package io.millrace.broker.peer;
 
 import com.google.protobuf.Message;
 import io.millrace.broker.common.Backoff;
+import io.millrace.broker.common.Failure;
 import io.millrace.broker.common.FatalErrorHandler;
 import io.millrace.broker.common.Mark;
 import io.millrace.broker.common.Platform;
@@ -382,12 +383,12 @@ final class PeerConnection {
         .begin(
             opened.pipeline().get(SslHandler.class),
             (kind, request, handler) -> write(opened, kind, request, null, timeoutNanos, handler),
-            error -> {
-              if (error == null) {
-                ready(opened);
-              } else {
-                recordFailure(error);
+            status -> {
+              if (status instanceof Failure error) {
+                recordFailure(error.message());
                 opened.close();
+              } else {
+                ready(opened);
               }
             });
   }

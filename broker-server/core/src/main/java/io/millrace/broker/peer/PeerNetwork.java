@@ -2,6 +2,7 @@ package io.millrace.broker.peer;
 
 import com.google.protobuf.Message;
 import io.millrace.broker.common.Platform;
+import io.millrace.broker.common.Status;
 import io.millrace.broker.credentials.PeerCredentials;
 import io.millrace.broker.time.ClusterClock;
 import io.millrace.protocol.frame.ApiKind;
@@ -76,8 +77,7 @@ public final class PeerNetwork implements AutoCloseable {
   /** Verifies the data directory of an authenticated peer. */
   @FunctionalInterface
   public interface PeerCheck {
-    /** Returns the reason for rejecting the peer, or null. */
-    @Nullable String checkIncarnation(int brokerId, String incarnation);
+    Status checkIncarnation(int brokerId, String incarnation);
 
     /** Returns whether the registration of any broker is known. */
     default boolean knowsCluster() {

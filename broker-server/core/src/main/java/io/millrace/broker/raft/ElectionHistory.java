@@ -4,6 +4,7 @@ import com.alipay.sofa.jraft.entity.LogId;
 import com.alipay.sofa.jraft.rpc.RpcRequests.RequestVoteRequest;
 import com.alipay.sofa.jraft.rpc.RpcRequests.RequestVoteResponse;
 import io.millrace.broker.raft.transport.PeerIds;
+import io.millrace.jraft.NodeHooks;
 import io.millrace.protocol.message.ElectionStep;
 import io.millrace.protocol.message.ElectionStep.Kind;
 import java.util.ArrayDeque;
@@ -44,7 +45,7 @@ public final class ElectionHistory {
     int votedFor = PeerIds.brokerOf(voter.metaStorage.getVotedFor());
     if (voter.term() > request.getTerm()) {
       return "it is already in term " + voter.term();
-    } else if (NodeLogManager.of(voter.node).getLastLogId(false).compareTo(candidateLog) > 0) {
+    } else if (NodeHooks.lastLogId(voter.node).compareTo(candidateLog) > 0) {
       return "its own log is more up to date";
     } else if (!request.getPreVote() && votedFor != 0) {
       return "it has already voted for broker " + votedFor;

@@ -3,6 +3,7 @@ package io.millrace.broker.raft;
 import com.alipay.sofa.jraft.option.ApplyTaskMode;
 import com.alipay.sofa.jraft.option.RaftOptions;
 import com.alipay.sofa.jraft.option.ReadOnlyOption;
+import io.millrace.broker.raft.election.ElectionPolicy;
 import io.millrace.broker.raft.transport.RaftNodeOptions;
 
 /**
@@ -10,18 +11,6 @@ import io.millrace.broker.raft.transport.RaftNodeOptions;
  * an option that is not set here.
  */
 final class NodeOptionsFactory {
-
-  /** Upper bound of the random delay added to the election timeout. */
-  static final int MAX_ELECTION_DELAY_MILLIS = 300;
-
-  /** The random delay during a fast election, where ranks already prevent split votes. */
-  static final int FAST_ELECTION_DELAY_MILLIS = 20;
-
-  /**
-   * Heartbeats per election timeout. Four suffice because the failure detector normally reacts
-   * first. The leader lease (80% of the timeout) still spans three heartbeats.
-   */
-  static final int HEARTBEAT_FACTOR = 4;
 
   private static final int MIB = 1024 * 1024;
 
@@ -33,9 +22,8 @@ final class NodeOptionsFactory {
     // Priority decay would delay failover. Leaders are balanced by leadership transfer instead.
     options.setElectionPriority(-1);
     options.setDecayPriorityGap(10);
-    // A leader without a majority steps down before its followers campaign. No read relies on this
-    // lease, and LeaderPatience extends it while the brokers are up.
-    options.setLeaderLeaseTimeRatio(80);
+    // No read relies on this lease. ElectionPolicy extends both timeouts while the brokers are up.
+    options.setLeaderLeaseTimeRatio(ElectionPolicy.STEP_DOWN_PERCENT);
     // Periodic JRaft snapshots would truncate its view of the log. Checkpointer replaces them.
     options.setSnapshotIntervalSecs(0);
     options.setSnapshotLogIndexMargin(0);
@@ -83,10 +71,10 @@ final class NodeOptionsFactory {
     raft.setMaxBodySize(SendBudget.REQUEST_BYTES);
     // Lets appends queued during one fsync share the next. The default of 256 KiB is too small.
     raft.setMaxAppendBufferSize(8 * MIB);
-    raft.setMaxElectionDelayMs(MAX_ELECTION_DELAY_MILLIS);
+    raft.setMaxElectionDelayMs(ElectionPolicy.NORMAL_JITTER_MILLIS);
     // The append budget bounds memory. A limit here could reject a batch but accept its successor.
     raft.setMaxLogsInMemoryBytes(-1);
-    raft.setElectionHeartbeatFactor(HEARTBEAT_FACTOR);
+    raft.setElectionHeartbeatFactor(RaftSettings.HEARTBEAT_FACTOR);
     raft.setApplyBatch(32);
     // Only JRaft's built-in storage reads these. The log follows the topic's fsync policy, and hard
     // state is always fsynced.

@@ -2,7 +2,6 @@ package io.millrace.broker.raft;
 
 import com.alipay.sofa.jraft.Closure;
 import com.alipay.sofa.jraft.Status;
-import com.alipay.sofa.jraft.closure.SaveSnapshotClosure;
 import com.alipay.sofa.jraft.core.NodeImpl;
 import com.alipay.sofa.jraft.entity.RaftOutter.SnapshotMeta;
 import com.alipay.sofa.jraft.error.RaftError;
@@ -15,6 +14,7 @@ import io.millrace.broker.raft.storage.CheckpointSnapshotStorage;
 import io.millrace.broker.raft.storage.CheckpointStore;
 import io.millrace.broker.raft.storage.ReplicaFiles;
 import io.millrace.broker.raft.storage.SegmentLogStorage;
+import io.millrace.jraft.NodeHooks;
 import io.millrace.jraft.RaftPools;
 import java.io.IOException;
 import java.util.concurrent.CompletableFuture;
@@ -271,7 +271,7 @@ final class PrefixTruncator {
   void save(SnapshotWriter writer, Closure done) {
     CompletableFuture<Status> saved;
     try {
-      saved = trySave(writer.getCurrentMeta(), (SaveSnapshotClosure) done);
+      saved = trySave(writer.getCurrentMeta(), done);
     } catch (RuntimeException e) {
       LOG.error("{}: failed to save a snapshot", files.name(), e);
       saved = CompletableFuture.completedFuture(new Status(RaftError.EINTERNAL, "snapshot failed"));
@@ -280,7 +280,7 @@ final class PrefixTruncator {
     var unused = saved.thenAccept(status -> RaftPools.runReportingFailure(() -> done.run(status)));
   }
 
-  private CompletableFuture<Status> trySave(SnapshotMeta applied, SaveSnapshotClosure done) {
+  private CompletableFuture<Status> trySave(SnapshotMeta applied, Closure done) {
     long appliedIndex = applied.getLastIncludedIndex();
     long first = Math.min(target, appliedIndex + 1);
     long last = snapshots.lastIndex();
@@ -294,7 +294,7 @@ final class PrefixTruncator {
       return CompletableFuture.completedFuture(
           postponed("the configuration at entry %s is unknown", index));
     }
-    done.start(CheckpointSnapshotStorage.meta(index, term, members));
+    NodeHooks.backdateSnapshot(done, CheckpointSnapshotStorage.meta(index, term, members));
     // The checkpoint must cover this index: an idle group takes no further snapshot.
     CompletableFuture<Boolean> checkpointed =
         checkpointer.ensureCheckpointAt(index, appliedIndex, applied.getLastIncludedTerm());

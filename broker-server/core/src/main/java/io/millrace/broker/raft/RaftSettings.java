@@ -21,14 +21,23 @@ public record RaftSettings(
     long scrubBytesPerSecond,
     long scrubIntervalMillis) {
 
+  /**
+   * Heartbeats per election timeout. Four suffice because the failure detector normally reacts
+   * first. The leader lease (80% of the timeout) still spans three heartbeats.
+   */
+  public static final int HEARTBEAT_FACTOR = 4;
+
+  /** Bounds the replay at startup. */
+  private static final long CHECKPOINT_BYTES = 64 << 20;
+
   public int heartbeatMillis() {
-    return electionTimeoutMillis / NodeOptionsFactory.HEARTBEAT_FACTOR;
+    return electionTimeoutMillis / HEARTBEAT_FACTOR;
   }
 
   public static RaftSettings from(BrokerConfig config) {
     return new RaftSettings(
         config.get(BrokerConfig.RAFT_ELECTION_TIMEOUT_MILLIS),
-        config.get(BrokerConfig.CHECKPOINT_BYTES),
+        CHECKPOINT_BYTES,
         config.get(BrokerConfig.CHECKPOINT_INTERVAL_MILLIS),
         config.get(BrokerConfig.RESYNC_BYTES_PER_SECOND),
         config.get(BrokerConfig.SCRUB_BYTES_PER_SECOND),

@@ -5,12 +5,14 @@ import com.alipay.sofa.jraft.core.State;
 import com.alipay.sofa.jraft.entity.Task;
 import io.millrace.broker.log.PartitionLog;
 import io.millrace.broker.log.segment.CorruptLogException;
+import io.millrace.broker.raft.election.ElectionPolicy;
 import io.millrace.broker.raft.message.Checkpoint;
 import io.millrace.broker.raft.message.ConfigurationAt;
 import io.millrace.broker.raft.storage.ConfigurationHistory;
 import io.millrace.broker.raft.storage.HardStateMetaStorage;
 import io.millrace.broker.raft.storage.ReplicaFiles;
 import io.millrace.broker.raft.transport.PeerIds;
+import io.millrace.jraft.NodeHooks;
 import io.millrace.jraft.RaftPools;
 import java.io.IOException;
 import java.nio.ByteBuffer;
@@ -54,6 +56,7 @@ public final class Replica implements RaftGroup {
   private final ConfigurationHistory configurations;
   private final ReplicaMembers members;
   private final QuorumRounds rounds;
+  private final ElectionPolicy electionPolicy;
   private final ProposalGate gate = new ProposalGate();
   private final Runnable onStopped;
   final HardStateMetaStorage metaStorage;
@@ -69,7 +72,6 @@ public final class Replica implements RaftGroup {
   private volatile long leaderTerm;
   private volatile boolean hasLed;
   private volatile boolean caughtUp;
-  private volatile boolean stopping;
 
   Replica(
       RaftContext context,
@@ -91,6 +93,7 @@ public final class Replica implements RaftGroup {
     this.rounds =
         new QuorumRounds(
             done -> members.confirm(leaderTerm, done), RaftPools.callbacks(), context.scheduler());
+    this.electionPolicy = ElectionAdapter.newPolicy(this, context);
   }
 
   @Override
@@ -102,17 +105,12 @@ public final class Replica implements RaftGroup {
     Task task = new Task(batch, new StateMachineBridge.ProposalClosure(callback));
     task.setExpectedTerm(expectedTerm);
     try {
-      node.apply(task);
+      if (!NodeHooks.propose(node, task)) {
+        callback.failed(new ProposalFailure(true, "the replica has stopped"));
+      }
     } catch (IllegalStateException e) {
       // The node is shutting down and has already failed the callback.
       LOG.debug("{}: {}", name(), e.getMessage());
-    } catch (NullPointerException e) {
-      // A thread can decide on a proposal, stall, and make it after stop() has finished. JRaft has
-      // then cleared its queue, and also the marker by which it recognizes a shutdown.
-      if (!stopping) {
-        throw e;
-      }
-      callback.failed(new ProposalFailure(true, "the replica has stopped"));
     }
   }
 
@@ -174,7 +172,7 @@ public final class Replica implements RaftGroup {
 
   /** Stops the node, which writes a final checkpoint if it is healthy, and closes the log. */
   public void stop() {
-    stopping = true;
+
     context.requests().remove(spec.groupId());
     if (isLeader() || hasLed) {
       members.announceResignation();
@@ -301,6 +299,10 @@ public final class Replica implements RaftGroup {
     return members;
   }
 
+  public ElectionPolicy electionPolicy() {
+    return electionPolicy;
+  }
+
   public ElectionHistory elections() {
     return bridge.elections;
   }
@@ -331,30 +333,6 @@ public final class Replica implements RaftGroup {
   @Override
   public List<Integer> votersLowOnSpace() {
     return members.votersLowOnSpace();
-  }
-
-  /**
-   * Shortens the election timeout until {@link #endFastElection}. Takes the node lock.
-   *
-   * @param timeoutMillis time without leader contact after which this replica grants pre-votes
-   * @param firstTryMillis interval at which this replica requests pre-votes itself
-   */
-  void beginFastElection(int timeoutMillis, int firstTryMillis) {
-    node.getRaftOptions().setMaxElectionDelayMs(NodeOptionsFactory.FAST_ELECTION_DELAY_MILLIS);
-    node.resetElectionTimeoutMs(firstTryMillis);
-    // JRaft has one setting for both timeouts, so overwrite it after arming the timer. Taking the
-    // node lock in isLeader publishes the write.
-    node.getOptions().setElectionTimeoutMs(timeoutMillis);
-    node.isLeader(true);
-  }
-
-  void endFastElection() {
-    node.getRaftOptions().setMaxElectionDelayMs(NodeOptionsFactory.MAX_ELECTION_DELAY_MILLIS);
-    node.resetElectionTimeoutMs(context.settings().electionTimeoutMillis());
-  }
-
-  boolean isLeaderless() {
-    return leader == 0 && !isLeader();
   }
 
   int brokerId() {

@@ -1,26 +1,26 @@
 package io.millrace.broker.raft;
 
 import com.alipay.sofa.jraft.ReplicatorGroup;
-import com.alipay.sofa.jraft.Status;
 import com.alipay.sofa.jraft.conf.Configuration;
 import com.alipay.sofa.jraft.core.NodeImpl;
-import com.alipay.sofa.jraft.core.Replicator;
-import com.alipay.sofa.jraft.core.State;
 import com.alipay.sofa.jraft.entity.PeerId;
-import com.alipay.sofa.jraft.rpc.RpcRequests.RequestVoteRequest;
 import com.alipay.sofa.jraft.rpc.RpcResponseClosureAdapter;
 import com.alipay.sofa.jraft.util.ThreadId;
 import com.alipay.sofa.jraft.util.Utils;
+import io.millrace.broker.common.Failure;
 import io.millrace.broker.common.FatalErrorHandler;
+import io.millrace.broker.common.Status;
 import io.millrace.broker.peer.PeerNetwork;
 import io.millrace.broker.raft.message.ConfigurationAt;
 import io.millrace.broker.raft.storage.ConfigurationHistory;
 import io.millrace.broker.raft.transport.PeerIds;
+import io.millrace.common.ErrorCode;
+import io.millrace.jraft.NodeHooks;
 import java.util.Collection;
 import java.util.Comparator;
 import java.util.List;
 import java.util.Set;
-import java.util.function.Consumer;
+import java.util.concurrent.CompletableFuture;
 import java.util.function.LongConsumer;
 import java.util.function.LongSupplier;
 import java.util.function.Predicate;
@@ -181,21 +181,17 @@ public final class ReplicaMembers {
         peer,
         new RpcResponseClosureAdapter<>() {
           @Override
-          public void run(Status status) {
+          public void run(com.alipay.sofa.jraft.Status status) {
             done.accept(status.isOk() ? getResponse().getTerm() : 0);
           }
         });
   }
 
-  /**
-   * Tells the followers that this replica no longer leads, so that they stop being patient with it.
-   * The message is a pre-vote request, which changes no state. Best effort.
-   */
+  /** Tells the followers that this replica no longer leads, so that they stop waiting for it. */
   void announceResignation() {
     for (PeerId peer : voters()) {
       if (!peer.equals(spec.self())) {
-        node.getRpcService()
-            .preVote(peer.getEndpoint(), voteRequest(peer, term.getAsLong() + 1, true), null);
+        NodeHooks.announceResignation(node, peer, term.getAsLong());
       }
     }
   }
@@ -229,19 +225,12 @@ public final class ReplicaMembers {
     PeerId peer = voterOn(brokerId);
     return peer != null
         && respondedWithin(electionTimeoutMillis, peer)
-        && appliedIndex - nextIndex(peer) < MAX_LAG_ENTRIES;
+        && appliedIndex - NodeHooks.nextIndex(replicators, peer) < MAX_LAG_ENTRIES;
   }
 
   /** Returns a member's replicator, or null if it has none. May take the node's read lock. */
   @Nullable ThreadId replicatorOf(PeerId peer) {
-    State state = node.getNodeState();
-    boolean leads = state == State.STATE_LEADER || state == State.STATE_TRANSFERRING;
-    if (leads && !replicators.contains(peer)) {
-      // JRaft lists a new replicator only after its first probe has left. It holds the node lock
-      // for both steps, so this call waits for the second one.
-      node.isLeader(true);
-    }
-    return replicators.getReplicator(peer);
+    return NodeHooks.replicatorOf(node, replicators, peer);
   }
 
   /** Sends extra heartbeats, which carry the commit index. Takes the replicators' locks. */
@@ -251,18 +240,13 @@ public final class ReplicaMembers {
     }
   }
 
-  /** Returns the first index that a follower has not acknowledged, or -1 if it is unknown. */
-  private long nextIndex(PeerId peer) {
-    return Replicator.getNextIndexUnsafe(replicators.getReplicator(peer));
-  }
-
   /** See {@link Replica#transferLeadership}. */
   boolean transferLeadership(int toBrokerId) {
     PeerId to = voterOn(toBrokerId);
     if (to == null) {
       return false;
     }
-    Status status = node.transferLeadershipTo(to);
+    var status = node.transferLeadershipTo(to);
     if (!status.isOk()) {
       LOG.info(
           "{}: cannot transfer leadership to broker {}: {}",
@@ -292,19 +276,23 @@ public final class ReplicaMembers {
    * Changes the configuration after the new voters have caught up, using joint consensus where
    * needed (Raft section 6).
    *
-   * @param done called once, on any thread, with null or an error message. The next leader may
-   *     still complete a change that was reported as failed.
+   * @return completes on any thread. The next leader may still complete a change that has failed.
    */
-  public void change(
-      Collection<PeerId> voters, Collection<PeerId> learners, Consumer<@Nullable String> done) {
+  public CompletableFuture<Status> change(Collection<PeerId> voters, Collection<PeerId> learners) {
+    CompletableFuture<Status> done = new CompletableFuture<>();
     LOG.info("{}: changing voters to {} and learners to {}", spec.displayName(), voters, learners);
     try {
       node.changePeers(
           new Configuration(voters, learners),
-          status -> done.accept(status.isOk() ? null : status.getErrorMsg()));
+          status ->
+              done.complete(
+                  status.isOk()
+                      ? Status.OK
+                      : new Failure(ErrorCode.OUTCOME_UNKNOWN, status.toString())));
     } catch (IllegalArgumentException | IllegalStateException e) {
-      done.accept(String.valueOf(e.getMessage()));
+      done.complete(Failure.rejected(String.valueOf(e.getMessage())));
     }
+    return done;
   }
 
   /**
@@ -315,32 +303,10 @@ public final class ReplicaMembers {
   void becomeOnlyMember() {
     Configuration alone = new Configuration(List.of(spec.self()));
     if (!alone.equals(node.getCurrentConf())) {
-      skipTerms();
+      // Clients and brokers trust the leader with the highest term, so outbid the lost replicas.
+      NodeHooks.raiseTerm(node, term.getAsLong() + SKIPPED_TERMS);
     }
-    Status status = node.resetPeers(alone);
+    var status = node.resetPeers(alone);
     LOG.warn("{}: forcing {} to be the only member: {}", spec.displayName(), spec.self(), status);
-  }
-
-  /**
-   * Advances the term beyond any that the lost replicas may have used, because clients and brokers
-   * trust the leader with the highest term. A node adopts the higher term of any request (Raft
-   * section 5.1). The request used here claims an empty log, so it wins no vote.
-   */
-  private void skipTerms() {
-    node.handleRequestVoteRequest(
-        voteRequest(spec.self(), term.getAsLong() + SKIPPED_TERMS, false));
-  }
-
-  /** Returns a request that claims an empty log. */
-  private RequestVoteRequest voteRequest(PeerId to, long requestTerm, boolean preVote) {
-    return RequestVoteRequest.newBuilder()
-        .setGroupId(spec.groupId())
-        .setServerId(spec.self().toString())
-        .setPeerId(to.toString())
-        .setTerm(requestTerm)
-        .setLastLogTerm(0)
-        .setLastLogIndex(0)
-        .setPreVote(preVote)
-        .build();
   }
 }

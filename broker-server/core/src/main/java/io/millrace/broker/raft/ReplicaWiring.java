@@ -8,6 +8,7 @@ import io.millrace.broker.log.FsyncPolicy;
 import io.millrace.broker.log.PartitionLog;
 import io.millrace.broker.log.segment.CorruptLogException;
 import io.millrace.broker.peer.LaggingBrokers;
+import io.millrace.broker.raft.election.ElectionPolicy;
 import io.millrace.broker.raft.message.Checkpoint;
 import io.millrace.broker.raft.storage.CheckpointSnapshotStorage;
 import io.millrace.broker.raft.storage.ReplicaFiles;
@@ -16,6 +17,8 @@ import io.millrace.broker.raft.transport.AppendEntriesGuard;
 import io.millrace.broker.raft.transport.InstallSnapshotGuard;
 import io.millrace.broker.raft.transport.NodeMessages;
 import io.millrace.broker.raft.transport.RaftNodeOptions;
+import io.millrace.jraft.JRaftRuntime;
+import io.millrace.jraft.NodeHooks;
 import java.io.IOException;
 import java.util.function.Consumer;
 import org.slf4j.Logger;
@@ -37,7 +40,7 @@ public final class ReplicaWiring {
   private final Replica replica;
   private final NodeImpl node;
   private final ReplicaStateMachine stateMachine;
-  private final LeaderPatience patience;
+  private final ElectionPolicy policy;
   private final ElectionHistory elections;
 
   /**
@@ -80,7 +83,7 @@ public final class ReplicaWiring {
     this.replica = new Replica(context, spec, files, failure, () -> close(spec, this.log, factory));
     this.node = replica.node;
     this.stateMachine = factory.create(replica, log);
-    this.patience = new LeaderPatience(context.network().detector(), replica.brokerId());
+    this.policy = replica.electionPolicy();
     this.elections = new ElectionHistory(context.network().clock()::wallMillis);
   }
 
@@ -160,12 +163,12 @@ public final class ReplicaWiring {
             new FollowerFlows(context, replica.members(), leader),
             // A heartbeat commits only the entries that its recipient has acknowledged.
             replica.bridge::announceCommitIndex,
-            patience::followerResponded,
+            policy::followerResponded,
             elections::campaigned,
             () -> log.config().fsync() == FsyncPolicy.ALWAYS);
     RaftNodeOptions options = new RaftNodeOptions(group);
     NodeOptionsFactory.apply(options, context.settings());
-    options.extendTimeoutsTo(this::patienceMillis);
+    options.readTimeoutsFrom(policy::electionTimeoutMillis, policy::stepDownTimeoutMillis);
     options.setServiceFactory(new ReplicaStorages(storage, snapshots, replica.metaStorage));
     options.setFsm(replica.bridge);
     // A joining replica reads its configuration from the log it copied from the leader.
@@ -178,34 +181,9 @@ public final class ReplicaWiring {
     return options;
   }
 
-  /** Returns 0 during a leadership transfer, which blocks writes until its timeout. */
-  private int patienceMillis() {
-    return switch (replica.nodeState()) {
-      case STATE_LEADER -> patience.ofLeader(replica.members().brokers());
-      case STATE_FOLLOWER -> followerPatienceMillis();
-      default -> 0;
-    };
-  }
-
-  private int followerPatienceMillis() {
-    if (replica.term() == 0) {
-      return patience.ofNewReplica(spec.firstLeader(), context.network().disks());
-    }
-    boolean mayBeQuiet =
-        Math.max(replica.appliedIndex(), replica.latestConfiguration().getIndex())
-            >= log.lastIndex();
-    return mayBeQuiet
-        ? patience.ofQuietFollower(replica.leader(), replica.term())
-        : patience.ofFollower(replica.leader(), replica.term());
-  }
-
-  /** A leader that campaigns for the next term has stepped down or restarted. */
   private void preVoteRequested(int candidate, long nextTerm) {
     context.quietFollowers().campaigned(spec.groupId());
-    // After a failed transfer, its term may be several ahead of this follower's.
-    if (candidate == replica.leader() && nextTerm > replica.term()) {
-      patience.leaderResigned(replica.term());
-    }
+    policy.preVoteRequested(candidate, nextTerm);
   }
 
   private void failed(String reason, Consumer<String> owner) {
@@ -247,7 +225,7 @@ public final class ReplicaWiring {
 
     @Override
     public long newestTermAt(long index) {
-      return NodeLogManager.of(node).getTerm(index);
+      return NodeHooks.termAt(node, index);
     }
 
     @Override

@@ -8,8 +8,8 @@
  * log and state machine.
  *
  * <p>{@code Checkpointer} and {@code PrefixTruncator} take the place of JRaft's snapshots. {@code
- * FastElections} shortens failover, and {@code NodeOptionsFactory} explains every JRaft option.
- * Section numbers refer to Ongaro and Ousterhout, "In Search of an Understandable Consensus
+ * ElectionPolicy} decides when to campaign, and {@code NodeOptionsFactory} explains every JRaft
+ * option. Section numbers refer to Ongaro and Ousterhout, "In Search of an Understandable Consensus
  * Algorithm (Extended Version)". See also {@code docs/inside/raft.md}.
  */
 package io.millrace.broker.raft;

@@ -1,13 +1,13 @@
 package io.millrace.broker.replica;
 
 import io.millrace.broker.cluster.controller.LeaderBalancePlanner;
-import io.millrace.broker.cluster.controller.LeaderMover;
-import io.millrace.broker.cluster.metadata.MetadataRaftGroup;
 import io.millrace.broker.cluster.metadata.RaftGroupId;
 import io.millrace.broker.cluster.metadata.ReplicaId;
 import io.millrace.broker.common.BrokerExecutors;
+import io.millrace.broker.common.Failure;
 import io.millrace.broker.common.FatalErrorHandler;
 import io.millrace.broker.common.Platform;
+import io.millrace.broker.common.Status;
 import io.millrace.broker.partition.Partition;
 import io.millrace.broker.peer.LaggingBrokers;
 import io.millrace.broker.peer.PeerLinks;
@@ -134,7 +134,7 @@ public final class LeaderTransfers implements AutoCloseable {
   private void transferMetadataIfLinkFailed() {
     List<Integer> previous = betterConnected;
     betterConnected = links.betterConnected();
-    Replica metadata = replicas.running(MetadataRaftGroup.NAME);
+    Replica metadata = replicas.running(RaftGroupId.METADATA_NAME);
     if (metadata == null || !metadata.isLeader()) {
       return;
     }
@@ -176,14 +176,14 @@ public final class LeaderTransfers implements AutoCloseable {
   }
 
   private void transferMetadata(Reason reason) {
-    Replica metadata = replicas.running(MetadataRaftGroup.NAME);
+    Replica metadata = replicas.running(RaftGroupId.METADATA_NAME);
     Integer to = metadata == null || !metadata.isLeader() ? null : successor(metadata, reason);
     if (metadata != null && to != null) {
       metadata.transferLeadership(to);
     }
   }
 
-  public CompletableFuture<LeaderMover.Result> move(LeaderBalancePlanner.Move move) {
+  public CompletableFuture<Status> move(LeaderBalancePlanner.Move move) {
     RaftGroupId key = move.key();
     Partition partition = partitions.find(key.topicId(), key.partition());
     Replica replica = replicas.running(ReplicaId.raftGroupName(key.topicId(), key.partition()));
@@ -203,12 +203,11 @@ public final class LeaderTransfers implements AutoCloseable {
     return transfer(partition, replica, move.to());
   }
 
-  private static CompletableFuture<LeaderMover.Result> rejected(String reason) {
-    return CompletableFuture.completedFuture(new LeaderMover.Result(false, reason));
+  private static CompletableFuture<Status> rejected(String reason) {
+    return CompletableFuture.completedFuture(Failure.rejected(reason));
   }
 
-  private CompletableFuture<LeaderMover.Result> transfer(
-      Partition partition, Replica replica, int to) {
+  private CompletableFuture<Status> transfer(Partition partition, Replica replica, int to) {
     CompletableFuture<Void> closed = partition.closeForTransfer();
     worker.schedule(
         () -> closed.completeExceptionally(new TimeoutException()),
@@ -221,11 +220,10 @@ public final class LeaderTransfers implements AutoCloseable {
               // in the Raft log, so the transfer cannot reject them and retries are deduplicated.
               boolean ready = failure == null || replicas.isDiskHung();
               if (ready && replica.transferLeadership(to)) {
-                return new LeaderMover.Result(true, "");
+                return Status.OK;
               }
               partition.cancelTransfer();
-              return new LeaderMover.Result(
-                  false,
+              return Failure.rejected(
                   failure == null
                       ? "the Raft group rejected the transfer"
                       : "in-flight batches were not committed within " + DRAIN_MILLIS + " ms");

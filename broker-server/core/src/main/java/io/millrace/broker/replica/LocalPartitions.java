@@ -9,12 +9,14 @@ import io.millrace.broker.cluster.metadata.ReplicaId;
 import io.millrace.broker.cluster.metadata.TopicEntry;
 import io.millrace.broker.cluster.metadata.TopicSettingsRules;
 import io.millrace.broker.common.BrokerExecutors;
+import io.millrace.broker.common.Failure;
 import io.millrace.broker.common.Platform;
 import io.millrace.broker.log.FsyncPolicy;
 import io.millrace.broker.log.LogConfig;
 import io.millrace.broker.log.segment.LogIdentity;
 import io.millrace.broker.partition.Partition;
 import io.millrace.broker.partition.PartitionEnvironment;
+import io.millrace.broker.partition.PartitionExtension;
 import io.millrace.broker.partition.PartitionId;
 import io.millrace.broker.partition.PartitionLookup;
 import io.millrace.broker.partition.PartitionSettings;
@@ -23,9 +25,7 @@ import io.millrace.broker.raft.message.StoredHealth;
 import io.millrace.broker.raft.storage.HardStateStore;
 import io.millrace.broker.raft.transport.PeerIds;
 import io.millrace.common.ErrorCode;
-import io.millrace.protocol.frame.Errors;
-import io.millrace.protocol.message.ErrorInfo;
-import io.millrace.protocol.message.LeaderHint;
+import io.millrace.protocol.batch.ControlType;
 import io.millrace.protocol.message.TopicSettings;
 import java.io.IOException;
 import java.io.UncheckedIOException;
@@ -39,6 +39,7 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ExecutorService;
 import java.util.function.Consumer;
+import java.util.function.Function;
 import java.util.function.Predicate;
 import org.jspecify.annotations.Nullable;
 
@@ -61,6 +62,7 @@ public final class LocalPartitions implements LocalReplicas, PartitionLookup {
   private final ReplicaManager replicas;
   private final HardStateStore hardState;
   private final PartitionEnvironment environment;
+  private final Function<Partition, Map<ControlType, PartitionExtension>> modules;
   private final LeaderDirectory leaders;
   private final MetadataService metadata;
   private final Predicate<MetadataState> caughtUp;
@@ -79,6 +81,7 @@ public final class LocalPartitions implements LocalReplicas, PartitionLookup {
       ReplicaManager replicas,
       HardStateStore hardState,
       PartitionEnvironment environment,
+      Function<Partition, Map<ControlType, PartitionExtension>> modules,
       LeaderDirectory leaders,
       MetadataService metadata,
       Predicate<MetadataState> caughtUp) {
@@ -90,6 +93,7 @@ public final class LocalPartitions implements LocalReplicas, PartitionLookup {
     this.replicas = replicas;
     this.hardState = hardState;
     this.environment = environment;
+    this.modules = modules;
     this.leaders = leaders;
     this.metadata = metadata;
   }
@@ -103,15 +107,15 @@ public final class LocalPartitions implements LocalReplicas, PartitionLookup {
    * Builds the error for a partition that is not served here, with a leader hint if one is known.
    */
   @Override
-  public ErrorInfo explainMissing(UUID topicId, int partition) {
+  public Failure explainMissing(UUID topicId, int partition) {
     TopicEntry topic = metadata.state().topic(topicId);
     if (topic == null) {
-      return Errors.info(
+      return new Failure(
           ErrorCode.UNKNOWN_TOPIC,
           "topic id " + topicId + " is unknown: the topic was deleted or never existed");
     }
     if (topic.partition(partition) == null) {
-      return Errors.info(
+      return new Failure(
           ErrorCode.UNKNOWN_PARTITION,
           "topic "
               + topic.name()
@@ -122,7 +126,7 @@ public final class LocalPartitions implements LocalReplicas, PartitionLookup {
     }
     LeaderDirectory.Leader leader = leaders.leader(topicId, partition);
     if (topic.existingPartition(partition).onBroker(brokerId) != null && leader.broker() == 0) {
-      return Errors.info(
+      return new Failure(
           ErrorCode.NOT_READY,
           topic.name()
               + "-"
@@ -131,12 +135,11 @@ public final class LocalPartitions implements LocalReplicas, PartitionLookup {
               + brokerId
               + "; see `cluster status`");
     }
-    return Errors.info(
-            ErrorCode.NOT_LEADER,
-            topic.name() + "-" + partition + " is not led by broker " + brokerId)
-        .toBuilder()
-        .setLeader(LeaderHint.newBuilder().setBrokerId(leader.broker()).setTerm(leader.term()))
-        .build();
+    return new Failure(
+        ErrorCode.NOT_LEADER,
+        topic.name() + "-" + partition + " is not led by broker " + brokerId,
+        leader.broker(),
+        leader.term());
   }
 
   /** Returns the topic name of a Raft group, or null if the group is not a local partition. */
@@ -225,7 +228,8 @@ public final class LocalPartitions implements LocalReplicas, PartitionLookup {
         new PartitionFactory(
             new RaftGroupId(id.topicId(), id.partition()),
             (raftGroup, log) -> {
-              var partition = new Partition(partitionId, settings, environment, raftGroup, log);
+              var partition =
+                  new Partition(partitionId, settings, environment, raftGroup, log, modules);
               MetadataState state = metadata.state();
               TopicEntry current = state.topic(id.topicId());
               TopicSettings latest = current == null ? topic : current.settings();

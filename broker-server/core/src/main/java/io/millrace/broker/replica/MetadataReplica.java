@@ -94,8 +94,8 @@ public final class MetadataReplica {
   private ReplicaSpec spec(int replicaIdx) {
     String clusterId = directory.identity().clusterId();
     return new ReplicaSpec(
-        MetadataRaftGroup.NAME,
-        MetadataRaftGroup.NAME + "-" + clusterId,
+        RaftGroupId.METADATA_NAME,
+        RaftGroupId.METADATA_NAME + "-" + clusterId,
         "metadata",
         DataLayout.metadataLog(directory.path()),
         new LogIdentity(clusterId, RaftGroupId.METADATA.topicId(), 0),
@@ -127,7 +127,7 @@ public final class MetadataReplica {
     try {
       if (idx >= 0) {
         LOG.warn("The local metadata replica was replaced; quarantining its files");
-        replicas.stop(MetadataRaftGroup.NAME);
+        replicas.stop(RaftGroupId.METADATA_NAME);
       }
       replicas.resetToJoining(next, this::resetStateMachine);
       file.write(Map.of(IDX, Integer.toString(givenIdx)));

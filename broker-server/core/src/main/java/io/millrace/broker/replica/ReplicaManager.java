@@ -17,13 +17,13 @@ import io.millrace.broker.log.LogConfig;
 import io.millrace.broker.log.PartitionLog;
 import io.millrace.broker.log.segment.CorruptLogException;
 import io.millrace.broker.peer.PeerClient;
-import io.millrace.broker.raft.FastElections;
 import io.millrace.broker.raft.RaftContext;
 import io.millrace.broker.raft.RaftSettings;
 import io.millrace.broker.raft.Replica;
 import io.millrace.broker.raft.ReplicaSpec;
 import io.millrace.broker.raft.ReplicaWiring;
 import io.millrace.broker.raft.StateMachineFactory;
+import io.millrace.broker.raft.election.ElectionDriver;
 import io.millrace.broker.raft.message.LastEntry;
 import io.millrace.broker.raft.message.StoredHealth;
 import io.millrace.broker.raft.storage.HardState;
@@ -95,7 +95,7 @@ public final class ReplicaManager implements AutoCloseable {
   private final ScheduledExecutorService transitions;
   private final ScheduledExecutorService syncs;
   private final ScheduledExecutorService repairs;
-  private final FastElections fastElections;
+  private final ElectionDriver elections;
   private final LogFlusher flusher;
   private final Scrubber scrubber;
   private final Timer fsyncs;
@@ -121,9 +121,11 @@ public final class ReplicaManager implements AutoCloseable {
     transitions = context.executors().newScheduler("replicas", TRANSITION_THREADS);
     syncs = context.executors().newBackgroundScheduler("log-sync", SYNC_THREADS);
     repairs = context.executors().newBackgroundScheduler("repair", REPAIR_THREADS);
-    fastElections =
-        new FastElections(
-            this::allRunning, context.executors().newBackgroundScheduler("elections", 1));
+    elections =
+        new ElectionDriver(
+            () -> allRunning().stream().map(Replica::electionPolicy).toList(),
+            context.executors().newBackgroundScheduler("elections", 1),
+            context.scheduler()::nowMillis);
     flusher = new LogFlusher(hardState, this::allRunning, syncs);
     scrubber =
         new Scrubber(
@@ -299,7 +301,7 @@ public final class ReplicaManager implements AutoCloseable {
    * Starts fast elections, and restarts failed replicas early because their votes may be needed.
    */
   public void brokerDown(int brokerId) {
-    fastElections.brokerDown(brokerId);
+    elections.brokerDown(brokerId);
     for (ReplicaSlot slot : slots.values()) {
       if (slot.state == State.BACKOFF) {
         transition(slot, State.BACKOFF, 0, () -> startReplica(slot));
@@ -309,7 +311,7 @@ public final class ReplicaManager implements AutoCloseable {
 
   /** Starts fast elections in groups that may have regained their quorum. */
   public void brokerUp(int brokerId) {
-    fastElections.brokerUp(brokerId);
+    elections.brokerUp(brokerId);
   }
 
   /**
@@ -360,7 +362,7 @@ public final class ReplicaManager implements AutoCloseable {
     slot.unsynced = false;
     slot.state = State.RUNNING;
     flusher.started(slot.replica);
-    fastElections.started(slot.replica);
+    elections.started(slot.replica.electionPolicy());
   }
 
   private Replica loadAndStart(ReplicaSlot slot) throws IOException, ReplicaNotStartedException {
@@ -655,7 +657,7 @@ public final class ReplicaManager implements AutoCloseable {
     syncs.shutdown();
     repairs.shutdown();
     scrubber.stop();
-    fastElections.close();
+    elections.close();
     slots.values().stream().map(this::stopAsync).toList().forEach(Platform.current()::join);
     scrubLoop.close();
     transitions.shutdown();

@@ -1,8 +1,8 @@
 package io.millrace.broker.replica;
 
 import io.millrace.broker.cluster.MetadataService;
-import io.millrace.broker.cluster.metadata.MetadataRaftGroup;
 import io.millrace.broker.cluster.metadata.MetadataState;
+import io.millrace.broker.cluster.metadata.RaftGroupId;
 import io.millrace.broker.cluster.metadata.ReplicaId;
 import io.millrace.broker.cluster.metadata.TopicEntry;
 import io.millrace.broker.cluster.metadata.TopicSettingsRules;
@@ -174,7 +174,7 @@ public final class RetentionManager implements AutoCloseable {
       return;
     }
     try {
-      if (raftGroup.equals(MetadataRaftGroup.NAME)) {
+      if (raftGroup.equals(RaftGroupId.METADATA_NAME)) {
         checkMetadata(replica);
       } else {
         checkPartition(raftGroup, replica);
@@ -195,7 +195,7 @@ public final class RetentionManager implements AutoCloseable {
         .retainNewest(
             hasSpace ? METADATA_BYTES : METADATA_BYTES_WHEN_LOW,
             new DeleteDelay(deleteDelayMillis, hasSpace ? METADATA_BYTES / 4 : 0),
-            () -> wake(MetadataRaftGroup.NAME));
+            () -> wake(RaftGroupId.METADATA_NAME));
   }
 
   /** Schedules an immediate check of one Raft group. */

@@ -1,5 +1,6 @@
 package io.millrace.broker.state;
 
+import io.millrace.broker.common.Failure;
 import io.millrace.broker.limit.Quota;
 import io.millrace.broker.state.message.ClaimCommand;
 import io.millrace.broker.state.message.CommitCommand;
@@ -151,9 +152,8 @@ public final class ConsumerGroupTable {
   }
 
   private static GroupOutcome commit(Context context, CommitCommand commit) {
-    String problem = ProcessedOffsets.validate(commit);
-    if (problem != null) {
-      return context.rejected(ErrorCode.MALFORMED_REQUEST, problem);
+    if (ProcessedOffsets.validate(commit) instanceof Failure problem) {
+      return context.rejected(ErrorCode.MALFORMED_REQUEST, problem.message());
     }
     ProcessedOffsets requested = ProcessedOffsets.of(commit.getOffset(), commit.getRangesList());
     return commit.getClaimEpoch() == 0

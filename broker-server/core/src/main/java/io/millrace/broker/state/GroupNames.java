@@ -1,7 +1,9 @@
 package io.millrace.broker.state;
 
+import io.millrace.broker.common.Failure;
+import io.millrace.broker.common.Status;
+import io.millrace.common.ErrorCode;
 import java.util.regex.Pattern;
-import org.jspecify.annotations.Nullable;
 
 /**
  * Validates group names. Native consumers and queues derive the name of a dead-letter topic from
@@ -18,23 +20,29 @@ public final class GroupNames {
 
   private GroupNames() {}
 
-  /** Returns an error message, or null if a group of any kind can have this name. */
-  public static @Nullable String validateFreeForm(String name) {
+  /** Checks that a group of any kind can have this name. */
+  public static Status validateFreeForm(String name) {
     return name.isEmpty()
             || name.length() > MAX_FREE_FORM_CHARS
             || name.chars().anyMatch(Character::isISOControl)
-        ? "Group name has %s characters; it must have 1 to %s, and no control characters"
-            .formatted(name.length(), MAX_FREE_FORM_CHARS)
-        : null;
+        ? new Failure(
+            ErrorCode.INVALID_GROUP_NAME,
+            "Group name has %s characters; it must have 1 to %s, and no control characters"
+                .formatted(name.length(), MAX_FREE_FORM_CHARS))
+        : Status.OK;
   }
 
-  /** Returns an error message, or null if native consumers or a queue can use this name. */
-  public static @Nullable String validate(String name) {
+  /** Checks that native consumers or a queue can use this name. */
+  public static Status validate(String name) {
     if (name.isEmpty() || name.length() > MAX_CHARS) {
-      return "Group name has " + name.length() + " characters; it must have 1 to " + MAX_CHARS;
+      return new Failure(
+          ErrorCode.INVALID_GROUP_NAME,
+          "Group name has " + name.length() + " characters; it must have 1 to " + MAX_CHARS);
     }
     return LEGAL.matcher(name).matches()
-        ? null
-        : "Group name '" + name + "' may contain only letters, digits, '.', '_' and '-'";
+        ? Status.OK
+        : new Failure(
+            ErrorCode.INVALID_GROUP_NAME,
+            "Group name '" + name + "' may contain only letters, digits, '.', '_' and '-'");
   }
 }

@@ -1,10 +1,12 @@
 package io.millrace.broker.state;
 
+import io.millrace.broker.common.Failure;
+import io.millrace.broker.common.Status;
 import io.millrace.broker.state.message.CommitCommand;
+import io.millrace.common.ErrorCode;
 import io.millrace.protocol.topic.ProcessedRanges;
 import java.util.Arrays;
 import java.util.List;
-import org.jspecify.annotations.Nullable;
 
 /**
  * An immutable set of processed offsets: all offsets below {@link #offset}, plus ranges above it.
@@ -35,36 +37,41 @@ public final class ProcessedOffsets {
     return normalize(offset, ranges.stream().mapToLong(Long::longValue).toArray());
   }
 
-  /** Returns null if a commit's offset and ranges are valid, or else the problem. */
-  public static @Nullable String validate(CommitCommand commit) {
+  /** Checks that a commit's offset and ranges are valid. */
+  public static Status validate(CommitCommand commit) {
     if (!commit.getUnchecked()) {
       return validate(commit.getOffset(), commit.getRangesList());
     }
     return commit.getClaimEpoch() == 0 && commit.getRangesCount() == 0
-        ? null
-        : "an unchecked commit cannot have a claim or ranges";
+        ? Status.OK
+        : new Failure(
+            ErrorCode.MALFORMED_REQUEST, "an unchecked commit cannot have a claim or ranges");
   }
 
-  /** Returns null if the ranges are valid, or else the problem. Adjacent ranges are allowed. */
-  public static @Nullable String validate(long offset, List<Long> ranges) {
+  /** Checks that the ranges are valid. Adjacent ranges are allowed. */
+  public static Status validate(long offset, List<Long> ranges) {
     if (offset < 0) {
-      return "offset " + offset + " is negative";
+      return new Failure(ErrorCode.MALFORMED_REQUEST, "offset " + offset + " is negative");
     }
     if (ranges.size() % 2 != 0 || ranges.size() > 2 * ProcessedRanges.MAX_PER_MESSAGE) {
-      return "%d processed ranges; send at most %d per commit"
-          .formatted(ranges.size() / 2, ProcessedRanges.MAX_PER_MESSAGE);
+      return new Failure(
+          ErrorCode.MALFORMED_REQUEST,
+          "%d processed ranges; send at most %d per commit"
+              .formatted(ranges.size() / 2, ProcessedRanges.MAX_PER_MESSAGE));
     }
     long last = offset;
     for (int i = 0; i < ranges.size(); i += 2) {
       long first = ranges.get(i);
       long end = ranges.get(i + 1);
       if (first < last || end <= first) {
-        return "processed range %s to %s is empty or begins below %s, the end of the previous range"
-            .formatted(first, end, last);
+        return new Failure(
+            ErrorCode.MALFORMED_REQUEST,
+            "processed range %s to %s is empty or begins below %s, the end of the previous range"
+                .formatted(first, end, last));
       }
       last = end;
     }
-    return null;
+    return Status.OK;
   }
 
   /**

@@ -128,7 +128,8 @@ class DataPathTest {
             TestEnvironments.of(
                 ClusterClock.ofSystem(() -> 0), new ByteBudget(64 << 20), metrics, faults::add),
             raft,
-            log);
+            log,
+            TestEnvironments::modules);
     raft.lead(partition);
     PartitionLookup lookup =
         (topicId, number) ->

@@ -17,7 +17,9 @@ import io.millrace.broker.cluster.message.ProducerIdBlock;
 import io.millrace.broker.cluster.message.RegisterBroker;
 import io.millrace.broker.cluster.message.ReplicaReport;
 import io.millrace.broker.cluster.metadata.RaftGroupId;
+import io.millrace.broker.common.Failure;
 import io.millrace.broker.common.RejectedException;
+import io.millrace.broker.common.Status;
 import io.millrace.broker.common.Uuids;
 import io.millrace.broker.io.DiskSpace;
 import io.millrace.broker.io.SimulatedDisk;
@@ -285,9 +287,7 @@ class RoutesTest {
         move -> {
           moves.add(move);
           return CompletableFuture.completedFuture(
-              moves.size() == 1
-                  ? new LeaderMover.Result(true, "")
-                  : new LeaderMover.Result(false, "not in sync"));
+              moves.size() == 1 ? Status.OK : Failure.rejected("not in sync"));
         };
     new PeerApis(1, null, null, metadata, null, null, mover, broker -> false).register(routes);
     ApiKind kind = ApiKind.TRANSFER_LEADER;

@@ -339,7 +339,7 @@ class ClusterMetadataTest {
         cluster.node(2).metadata.deleteTopic(delete("orders"));
     cluster.scheduler.advance(CommandSubmitter.CLIENT_LEADER_WAIT_MILLIS - 1);
     assertThat(created).isNotDone();
-    cluster.scheduler.advance(CommandSubmitter.RETRY_MILLIS + 1);
+    cluster.scheduler.advance(LeaderCaller.BACKOFF_MILLIS + 1);
     assertError(
         created.join().getContext().getError(),
         ErrorCode.NO_METADATA_LEADER,

@@ -57,15 +57,27 @@ class CommandSubmitterTest {
   }
 
   @Test
+  void commandIsNeverSentAfterItsCallerHasGivenUp() {
+    FakeCluster cluster = FakeCluster.started(3);
+    cluster.elect(0);
+    cluster.node(2).metadata.submit(IDS, 5000).cancel(false);
+
+    cluster.elect(1);
+    cluster.scheduler.advance(5000);
+
+    assertThat(cluster.node(1).group.state().nextProducerId()).isEqualTo(1);
+  }
+
+  @Test
   void failsAsNotDoneWithoutALeader() {
     FakeCluster cluster = FakeCluster.started(3);
     cluster.elect(0);
     CompletableFuture<MetadataResult> future = cluster.node(2).metadata.submit(IDS, 700);
-    cluster.scheduler.advance(699);
+    cluster.scheduler.advance(599); // The last attempt leaves itself 100 ms.
     assertThat(future).isNotDone();
     cluster.scheduler.advance(1);
     assertError(future.join(), ErrorCode.NO_METADATA_LEADER, Outcome.NOT_DONE);
-    assertThat(future.join().getErrorText()).contains("700 ms");
+    assertThat(future.join().getErrorText()).contains("600 ms");
     cluster.elect(1);
     cluster.scheduler.advance(10_000);
     assertThat(cluster.node(1).group.state().nextProducerId()).isEqualTo(1);

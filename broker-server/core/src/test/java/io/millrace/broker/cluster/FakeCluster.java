@@ -1,9 +1,12 @@
 package io.millrace.broker.cluster;
 
+import static org.junit.jupiter.api.Assertions.assertDoesNotThrow;
+
+import com.google.protobuf.Message;
 import io.millrace.broker.cluster.message.MetadataCommand;
-import io.millrace.broker.cluster.message.MetadataResult;
 import io.millrace.broker.cluster.metadata.BrokerEntry;
 import io.millrace.broker.cluster.metadata.MetadataRaftGroup;
+import io.millrace.broker.cluster.metadata.MetadataResults;
 import io.millrace.broker.cluster.metadata.TopicEntry;
 import io.millrace.broker.datadir.LocalBroker;
 import io.millrace.broker.log.segment.CorruptLogException;
@@ -12,6 +15,9 @@ import io.millrace.broker.raft.ProposalFailure;
 import io.millrace.broker.raft.RaftGroup;
 import io.millrace.common.ErrorCode;
 import io.millrace.common.MillraceException;
+import io.millrace.protocol.frame.ApiKind;
+import io.millrace.protocol.message.MetadataCommandHeader;
+import io.netty.buffer.ByteBuf;
 import java.nio.ByteBuffer;
 import java.util.ArrayList;
 import java.util.HashSet;
@@ -225,15 +231,21 @@ public final class FakeCluster {
     }
   }
 
-  private CompletableFuture<MetadataResult> forward(
-      int leaderId, MetadataCommand command, long timeoutMillis) {
+  private CompletableFuture<Message> forward(
+      int leaderId, ApiKind kind, Message header, ByteBuf payload, long timeoutMillis) {
     forwards++;
     if (link == Link.DOWN) {
       return CompletableFuture.failedFuture(
           new MillraceException(ErrorCode.UNREACHABLE, "no connection to broker " + leaderId));
     }
-    CompletableFuture<MetadataResult> reply =
-        node(leaderId).metadata.submitForwarded(command, timeoutMillis);
+    MetadataCommand command =
+        assertDoesNotThrow(() -> MetadataCommand.parseFrom(payload.nioBuffer()));
+    long remainingMillis = ((MetadataCommandHeader) header).getContext().getDeadlineMillis();
+    CompletableFuture<Message> reply =
+        node(leaderId)
+            .metadata
+            .submitForwarded(command, remainingMillis)
+            .thenApply(MetadataResults::toResponse);
     return switch (link) {
       case LOSES_RESPONSES ->
           CompletableFuture.failedFuture(

@@ -4,6 +4,7 @@ import io.millrace.broker.cluster.message.MetadataCommand;
 import io.millrace.broker.cluster.message.MetadataResult;
 import io.millrace.broker.cluster.metadata.MetadataResults;
 import io.millrace.broker.cluster.metadata.MetadataState;
+import io.millrace.broker.cluster.metadata.MetadataTransitions;
 import io.millrace.common.ErrorCode;
 import io.millrace.protocol.message.AlterTopicRequest;
 import io.millrace.protocol.message.AlterTopicResponse;
@@ -33,7 +34,7 @@ public class FakeMetadata implements MetadataService {
   }
 
   public MetadataResult commit(MetadataCommand command) {
-    MetadataState.Step step = truth().apply(states.size(), command);
+    MetadataState.Step step = MetadataTransitions.apply(truth(), states.size(), command);
     states.add(step.state());
     if (!lagging) {
       catchUp();

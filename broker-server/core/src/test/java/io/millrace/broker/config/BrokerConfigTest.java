@@ -3,6 +3,7 @@ package io.millrace.broker.config;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
+import io.millrace.broker.net.NetworkConfig;
 import io.millrace.broker.raft.RaftSettings;
 import java.io.IOException;
 import java.nio.file.Files;
@@ -109,14 +110,14 @@ class BrokerConfigTest {
   void budgetsFollowTheHeapAndAlwaysHoldTwoFrames() {
     BrokerConfig small = BrokerConfig.of(valid(), 64L << 20, List.of());
     assertThat(small.get(BrokerConfig.NETWORK_IN_BYTES)).isEqualTo(40L << 20);
-    assertThat(small.get(BrokerConfig.NETWORK_OUT_BYTES)).isEqualTo(16L << 20);
+    assertThat(NetworkConfig.from(small).outBytes()).isEqualTo(16L << 20);
     assertThat(small.get(BrokerConfig.APPEND_INFLIGHT_BYTES)).isEqualTo(40L << 20);
-    assertThat(small.get(BrokerConfig.FETCH_RESPONSE_BYTES)).isEqualTo(64L << 20);
+    assertThat(small.fetchResponseBytes()).isEqualTo(64L << 20);
     BrokerConfig large = BrokerConfig.of(valid(), 4L << 30, List.of());
     assertThat(large.get(BrokerConfig.NETWORK_IN_BYTES)).isEqualTo(512L << 20);
-    assertThat(large.get(BrokerConfig.NETWORK_OUT_BYTES)).isEqualTo(512L << 20);
+    assertThat(NetworkConfig.from(large).outBytes()).isEqualTo(512L << 20);
     assertThat(large.get(BrokerConfig.APPEND_INFLIGHT_BYTES)).isEqualTo(512L << 20);
-    assertThat(large.get(BrokerConfig.FETCH_RESPONSE_BYTES)).isEqualTo(1L << 30);
+    assertThat(large.fetchResponseBytes()).isEqualTo(1L << 30);
   }
 
   @Test
@@ -146,6 +147,12 @@ class BrokerConfigTest {
     properties.setProperty("cluster.brokers", "2@127.0.0.1:7172");
     assertThat(BrokerConfig.of(properties, HEAP, List.of()).get(BrokerConfig.ADVERTISED).port())
         .isZero();
+  }
+
+  @Test
+  void ignoresASettingThatHasBecomeAConstant() {
+    assertThat(RaftSettings.from(with("checkpoint.bytes", "1MiB")).checkpointBytes())
+        .isEqualTo(64 << 20);
   }
 
   @Test
@@ -182,18 +189,12 @@ class BrokerConfigTest {
         "max.frame.bytes | 99999999999GiB | expected bytes",
         "network.in.bytes | 1MiB | must be at least max.frame.bytes, 20971520",
         "append.inflight.bytes | 1MiB | must be at least max.frame.bytes, 20971520",
-        "fetch.response.bytes | 1 | must be at least max.frame.bytes, 20971520",
-        "network.out.bytes | 1 | must be at least 65536",
         "max.connections | 0 | must be at least 1",
-        "network.client.threads | 0 | must be at least 1",
         "network.peer.threads | 65 | must be at most 64",
-        "connection.out.bytes | 1 | must be at least 65536",
-        "connection.requests | 0 | must be at least 1",
         "handshake.timeout.millis | 99 | must be at least 100",
         "stall.timeout.millis | 99 | must be at least 100",
         "raft.election.timeout.millis | 99 | must be at least 100",
         "raft.election.timeout.millis | 60001 | must be at most 60000",
-        "checkpoint.bytes | 1 | must be at least 65536",
         "checkpoint.interval.millis | 1 | must be at least 100",
         "disk.low.bytes | 1 | must be at least 1048576",
       })

@@ -9,10 +9,10 @@ import io.millrace.broker.cluster.metadata.ConsumerGroupEntry;
 import io.millrace.broker.cluster.metadata.MemberEntry;
 import io.millrace.broker.cluster.metadata.PartitionKey;
 import io.millrace.broker.cluster.metadata.message.UpdateGroup;
+import io.millrace.broker.common.Failure;
 import io.millrace.broker.limit.Limit;
 import io.millrace.broker.limit.Quota;
 import io.millrace.common.ErrorCode;
-import io.millrace.protocol.frame.Errors;
 import io.millrace.protocol.message.AssignedPartition;
 import io.millrace.protocol.message.BareResponse;
 import io.millrace.protocol.message.GroupDescribeResponse;
@@ -299,7 +299,7 @@ class GroupCoordinatorTest {
     Call a = send(join("a"));
     proposals.clear();
     ProposalResult failed =
-        ProposalResult.failed(Errors.info(ErrorCode.REQUEST_TIMEOUT, "no quorum"));
+        ProposalResult.failed(new Failure(ErrorCode.REQUEST_TIMEOUT, "no quorum"));
     perform(coordinator.onProposalResult(view, GROUP, failed, now));
     assertThat(proposals).isEmpty();
     now += 150;
@@ -568,7 +568,7 @@ class GroupCoordinatorTest {
         coordinator.onProposalResult(
             view,
             GROUP,
-            ProposalResult.failed(Errors.info(ErrorCode.NOT_READY, "no majority")),
+            ProposalResult.failed(new Failure(ErrorCode.NOT_READY, "no majority")),
             now));
     assertThat(proposals).isEmpty();
     assertThat(coordinator.dueMillis()).isEqualTo(now + 100);

@@ -4,6 +4,7 @@ import com.google.protobuf.Message;
 import io.millrace.broker.cluster.metadata.ConsumerGroupEntry;
 import io.millrace.broker.cluster.metadata.PartitionKey;
 import io.millrace.broker.cluster.metadata.message.UpdateGroup;
+import io.millrace.broker.common.Failure;
 import io.millrace.broker.limit.Limit;
 import io.millrace.broker.limit.Quota;
 import io.millrace.broker.state.ConsumerGroupTable;
@@ -12,7 +13,6 @@ import io.millrace.broker.state.message.ClaimCommand;
 import io.millrace.broker.state.message.CommitCommand;
 import io.millrace.broker.state.message.GroupCommand;
 import io.millrace.common.ErrorCode;
-import io.millrace.protocol.frame.Errors;
 import io.millrace.protocol.message.BareResponse;
 import io.millrace.protocol.message.GroupHeartbeatRequest;
 import io.millrace.protocol.message.GroupHeartbeatResponse;
@@ -108,7 +108,7 @@ final class GroupModel {
       return;
     }
     boolean lost = random.nextInt(10) == 0;
-    ProposalResult end = ProposalResult.failed(Errors.info(ErrorCode.OUTCOME_UNKNOWN, "no quorum"));
+    ProposalResult end = ProposalResult.failed(new Failure(ErrorCode.OUTCOME_UNKNOWN, "no quorum"));
     if (!lost || random.nextBoolean()) {
       boolean tookEffect = append(next);
       if (!lost) {

@@ -6,6 +6,7 @@ import static org.awaitility.Awaitility.await;
 import io.micrometer.core.instrument.simple.SimpleMeterRegistry;
 import io.millrace.broker.api.Routes;
 import io.millrace.broker.api.TestRoutes;
+import io.millrace.broker.common.Status;
 import io.millrace.broker.common.TestExecutors;
 import io.millrace.broker.config.TestConfigs;
 import io.millrace.broker.credentials.ClusterSecret;
@@ -94,7 +95,7 @@ class PeerNetworkTest {
         new PeerNetwork.LocalIdentity("shop", 2, "here", () -> address, () -> false, () -> 0),
         (id, attempt) -> id == 1 ? address : InetSocketAddress.createUnresolved("removed", 1),
         names,
-        (id, incarnation) -> null,
+        (id, incarnation) -> Status.OK,
         credentials,
         loops,
         timer,

@@ -7,6 +7,7 @@ import io.millrace.broker.api.PartitionMessages;
 import io.millrace.broker.common.Account;
 import io.millrace.broker.common.ByteBudget;
 import io.millrace.broker.common.SharedBudget;
+import io.millrace.broker.common.Status;
 import io.millrace.broker.limit.Quota;
 import io.millrace.broker.state.message.CommitCommand;
 import io.millrace.broker.state.message.GroupCommand;
@@ -138,7 +139,7 @@ class GroupOffsetManagerTest {
     fixture.raft.commitAll();
 
     assertThat(code(oneTooMany.join().getError())).isEqualTo(ErrorCode.THROTTLED);
-    assertThat(ofAnotherGroup.join().error()).isNull();
+    assertThat(ofAnotherGroup.join().status()).isEqualTo(Status.OK);
     assertThat(commit(at(5, 0)).hasError()).isFalse();
   }
 
@@ -248,7 +249,7 @@ class GroupOffsetManagerTest {
     }
     CompletableFuture<AppendResult> stored = fixture.produce(Batches.plain(1, 20));
     fixture.raft.commitAll();
-    assertThat(stored.join().error()).isNull();
+    assertThat(stored.join().status()).isEqualTo(Status.OK);
   }
 
   @Test
@@ -301,7 +302,8 @@ class GroupOffsetManagerTest {
                   delayed.add(task);
                 }),
             raft,
-            fixture.log);
+            fixture.log,
+            TestEnvironments::modules);
     raft.attach(partition);
     raft.lead(1);
     List<CommitResult> results = new ArrayList<>();
@@ -573,7 +575,7 @@ class GroupOffsetManagerTest {
     while (fixture.raft.inFlight() > 0) {
       fixture.raft.commitAll();
     }
-    return (int) replies.stream().filter(reply -> reply.join().error() == null).count();
+    return (int) replies.stream().filter(reply -> reply.join().status().isOk()).count();
   }
 
   private Quota leaveOffsetMemory(long bytes) {
@@ -590,12 +592,12 @@ class GroupOffsetManagerTest {
 
     assertThat(memory.used("billing")).isBetween(74_000L, 75_000L);
     assertThat(groups().names()).hasSize(stored);
-    assertThat(commitAs("billing", "more", "").join().error().message())
+    assertThat(commitAs("billing", "more", "").join().status().toInfo().getText())
         .contains("for billing alone is 75000", "group delete");
     assertThat(flood("shipping")).isPositive();
 
     for (String group : groups().names()) {
-      groups().erase(group, 7, 0, reply -> assertThat(reply.error()).isNull());
+      groups().erase(group, 7, 0, reply -> assertThat(reply.status()).isEqualTo(Status.OK));
       fixture.raft.commitAll();
     }
     assertThat(memory.total().available()).isEqualTo(100_000);

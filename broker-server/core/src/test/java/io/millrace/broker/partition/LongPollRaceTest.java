@@ -6,6 +6,7 @@ import static org.awaitility.Awaitility.await;
 import io.micrometer.core.instrument.simple.SimpleMeterRegistry;
 import io.millrace.broker.api.FetchHandler;
 import io.millrace.broker.common.ByteBudget;
+import io.millrace.broker.common.Status;
 import io.millrace.broker.common.TestExecutors;
 import io.millrace.broker.common.ThreadScheduler;
 import io.millrace.broker.fetch.FetchCoordinator;
@@ -95,10 +96,10 @@ class LongPollRaceTest {
 
     private void take(FetchedData response) {
       try {
-        assertThat(response.error()).isNull();
+        assertThat(response.status()).isEqualTo(Status.OK);
         var slices = response.slices().iterator();
         for (int i = 0; i < PARTITIONS; i++) {
-          assertThat(response.results().get(i).error()).isNull();
+          assertThat(response.results().get(i).status()).isEqualTo(Status.OK);
           if (response.results().get(i).slice() != null) {
             var slice = slices.next();
             assertThat(FetchFixture.baseOffsets(slice)).startsWith(positions[i]);

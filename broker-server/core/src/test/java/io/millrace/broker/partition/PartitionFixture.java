@@ -2,6 +2,7 @@ package io.millrace.broker.partition;
 
 import io.micrometer.core.instrument.simple.SimpleMeterRegistry;
 import io.millrace.broker.common.ByteBudget;
+import io.millrace.broker.common.Failure;
 import io.millrace.broker.io.Disk;
 import io.millrace.broker.io.LocalDisk;
 import io.millrace.broker.log.FsyncPolicy;
@@ -72,7 +73,12 @@ final class PartitionFixture implements AutoCloseable {
   /** Creates a second state machine over the same log and Raft group. */
   Partition newPartition() {
     return new Partition(
-        id, new PartitionSettings(1 << 20, 1 << 28, 100_000, 3_600_000, 0), environment, raft, log);
+        id,
+        new PartitionSettings(1 << 20, 1 << 28, 100_000, 3_600_000, 0),
+        environment,
+        raft,
+        log,
+        TestEnvironments::modules);
   }
 
   CompletableFuture<AppendResult> produce(ByteBuffer batch) {
@@ -110,7 +116,7 @@ final class PartitionFixture implements AutoCloseable {
   }
 
   static ErrorCode code(OffsetLookup.Result result) {
-    return result.status() instanceof PartitionError error ? error.code() : ErrorCode.NONE;
+    return result.status() instanceof Failure error ? error.code() : ErrorCode.NONE;
   }
 
   @Override

@@ -7,6 +7,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import com.google.protobuf.ByteString;
 import com.google.protobuf.StringValue;
 import com.google.protobuf.UnknownFieldSet;
+import io.millrace.broker.common.Failure;
 import io.millrace.broker.raft.ProposalCallback;
 import io.millrace.broker.state.Barriers;
 import io.millrace.broker.state.BatchId;
@@ -227,7 +228,7 @@ class PartitionTest {
     fixture.raft.lead(1);
     appendRouted(fixture.partition, 0, 6);
     fixture.partition.maintenance().appendBarrier(9);
-    assertThat(appendRouted(fixture.partition, 1, 6).getNow(null).error().code())
+    assertThat(appendRouted(fixture.partition, 1, 6).getNow(null).status().code())
         .as("the barrier may still be lost")
         .isEqualTo(ErrorCode.NOT_READY);
     fixture.raft.commitAll();
@@ -237,7 +238,7 @@ class PartitionTest {
     fixture.raft.attach(restored);
     fixture.raft.lead(2);
     assertThat(appendRouted(restored, 0, 6).getNow(null).duplicate()).isTrue();
-    assertThat(appendRouted(restored, 1, 6).getNow(null).error().code())
+    assertThat(appendRouted(restored, 1, 6).getNow(null).status().code())
         .isEqualTo(ErrorCode.STALE_PARTITION_COUNT);
     appendRouted(restored, 1, 9);
     appendRouted(restored, 2, 0);
@@ -330,7 +331,7 @@ class PartitionTest {
     fixture.raft.lead(1);
     fixture.store(4);
     fixture.raft.deposed(2);
-    assertThat(fixture.check(4, 1).error()).isNotNull();
+    assertThat(fixture.check(4, 1).status()).isInstanceOf(Failure.class);
     assertThat(code(fixture.partition.offsets().earliest())).isEqualTo(ErrorCode.NOT_LEADER);
   }
 
@@ -388,10 +389,10 @@ class PartitionTest {
     fixture.raft.lead(1);
     CompletableFuture<AppendResult> inFlight = fixture.produce(Batches.plain(1, 1));
     fixture.partition.failed("disk is gone");
-    assertThat(inFlight.join().error().code()).isEqualTo(ErrorCode.OUTCOME_UNKNOWN);
+    assertThat(inFlight.join().status().code()).isEqualTo(ErrorCode.OUTCOME_UNKNOWN);
     AppendResult rejected = fixture.produce(Batches.plain(1, 1)).join();
-    assertThat(rejected.error().code()).isEqualTo(ErrorCode.STORAGE_ERROR);
-    assertThat(rejected.error().message()).contains("disk is gone");
+    assertThat(rejected.status().code()).isEqualTo(ErrorCode.STORAGE_ERROR);
+    assertThat(rejected.status().toInfo().getText()).contains("disk is gone");
     assertThat(code(fixture.partition.offsets().earliest())).isEqualTo(ErrorCode.STORAGE_ERROR);
   }
 }

@@ -128,12 +128,12 @@ final class ProducerModel {
   }
 
   private void read(Sent sent, AppendResult result) {
-    if (result.error() == null) {
+    if (result.status().isOk()) {
       sent.stage = Stage.STORED;
       sent.offset = result.baseOffset();
       return;
     }
-    ErrorCode code = result.error().code();
+    ErrorCode code = result.status().code();
     switch (code) {
       case THROTTLED, NOT_READY, NOT_LEADER, OUT_OF_ORDER_SEQUENCE -> sent.stage = Stage.RETRY;
       case OUTCOME_UNKNOWN -> {

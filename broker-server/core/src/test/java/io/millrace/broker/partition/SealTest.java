@@ -19,6 +19,6 @@ class SealTest {
     var result = next.send(SequencerFixture.batch(1, 0, 1));
 
     assertThat(SequencerFixture.code(result)).isEqualTo(ErrorCode.NOT_READY);
-    assertThat(result.join().error().message()).contains("growing");
+    assertThat(result.join().status().toInfo().getText()).contains("growing");
   }
 }

@@ -2,6 +2,7 @@ package io.millrace.broker.partition;
 
 import io.micrometer.core.instrument.simple.SimpleMeterRegistry;
 import io.millrace.broker.common.ByteBudget;
+import io.millrace.broker.common.Failure;
 import io.millrace.broker.limit.Limit;
 import io.millrace.broker.limit.Quota;
 import io.millrace.broker.state.BatchId;
@@ -109,7 +110,7 @@ final class SequencerFixture {
       throw new AssertionError("not completed yet");
     }
     AppendResult done = result.join();
-    return done.error() != null ? done.error().code() : ErrorCode.NONE;
+    return done.status() instanceof Failure ? done.status().code() : ErrorCode.NONE;
   }
 
   /** Identities of the record batches in the log, in order. */

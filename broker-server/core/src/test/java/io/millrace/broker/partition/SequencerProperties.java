@@ -2,6 +2,7 @@ package io.millrace.broker.partition;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import io.millrace.broker.common.Failure;
 import io.millrace.common.ErrorCode;
 import java.util.List;
 import java.util.stream.Stream;
@@ -63,7 +64,7 @@ class SequencerProperties {
         producer.check();
       }
       assertThat(fixture.faults).isEmpty();
-      fixture.sequencer.stop(new PartitionError(ErrorCode.SHUTTING_DOWN, "end"));
+      fixture.sequencer.stop(new Failure(ErrorCode.SHUTTING_DOWN, "end"));
       assertThat(fixture.budget.used()).isZero();
     }
 

@@ -145,12 +145,12 @@ class SequencerRaceTest {
         next++;
       }
       AppendResult result = flying.remove(0).get();
-      if (result.error() == null) {
+      if (result.status().isOk()) {
         offsets.add(result.baseOffset());
         acknowledged++;
         continue;
       }
-      ErrorCode code = result.error().code();
+      ErrorCode code = result.status().code();
       assertThat(code).isIn(ErrorCode.THROTTLED, ErrorCode.OUT_OF_ORDER_SEQUENCE);
       for (CompletableFuture<AppendResult> other : flying) {
         other.get(); // Batches after a rejected one are rejected too.

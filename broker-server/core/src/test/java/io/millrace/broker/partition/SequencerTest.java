@@ -4,6 +4,8 @@ import static io.millrace.broker.partition.SequencerFixture.batch;
 import static io.millrace.broker.partition.SequencerFixture.code;
 import static org.assertj.core.api.Assertions.assertThat;
 
+import io.millrace.broker.common.Failure;
+import io.millrace.broker.common.Status;
 import io.millrace.broker.io.SimulatedDisk;
 import io.millrace.broker.state.BatchId;
 import io.millrace.broker.state.message.LogStartEntry;
@@ -31,7 +33,7 @@ class SequencerTest {
 
   @AfterEach
   void nothingLeaks() {
-    fixture.sequencer.stop(new PartitionError(ErrorCode.SHUTTING_DOWN, "test ends"));
+    fixture.sequencer.stop(new Failure(ErrorCode.SHUTTING_DOWN, "test ends"));
     assertThat(fixture.budget.used()).isZero();
     assertThat(fixture.sequencer.inFlightEntries()).isZero();
     assertThat(fixture.faults).isEmpty();
@@ -154,13 +156,14 @@ class SequencerTest {
     fixture.raft.lead(1);
     ByteBuffer entry = Batches.plain(1, Sequencer.MAX_ENTRY_BYTES);
     List<Status> results = new ArrayList<>();
-    fixture.sequencer.appendValid(entry, AppendOptions.NONE, result -> results.add(result.error()));
+    fixture.sequencer.appendValid(
+        entry, AppendOptions.NONE, result -> results.add(result.status()));
     fixture.sequencer.appendControl(entry, results::add);
     fixture.sequencer.appendWithTime(entry, results::add);
     fixture.sequencer.appendInTerm(entry, 1, results::add);
     assertThat(results)
         .hasSize(4)
-        .allMatch(each -> ((PartitionError) each).code() == ErrorCode.RECORD_TOO_LARGE);
+        .allMatch(each -> ((Failure) each).code() == ErrorCode.RECORD_TOO_LARGE);
     assertThat(fixture.raft.proposals()).isZero();
     assertThat(fixture.budget.used()).isZero();
   }
@@ -171,8 +174,8 @@ class SequencerTest {
     fixture.raft.stepDown(3, 0);
     CompletableFuture<AppendResult> atFollower = send(batch(PRODUCER, 0, 1));
     assertThat(code(atFollower)).isEqualTo(ErrorCode.NOT_LEADER);
-    assertThat(atFollower.join().error().leaderId()).isEqualTo(3);
-    assertThat(atFollower.join().error().leaderTerm()).isEqualTo(2);
+    assertThat(((Failure) atFollower.join().status()).leaderId()).isEqualTo(3);
+    assertThat(((Failure) atFollower.join().status()).leaderTerm()).isEqualTo(2);
     fixture.raft.elect(4);
     assertThat(code(send(batch(PRODUCER, 0, 1)))).isEqualTo(ErrorCode.NOT_READY);
     fixture.raft.lead(4);
@@ -282,7 +285,7 @@ class SequencerTest {
     fixture.raft.lead(1);
     CompletableFuture<AppendResult> inFlight = send(batch(PRODUCER, 0, 1));
     CompletableFuture<AppendResult> parked = send(batch(PRODUCER, 0, 1));
-    fixture.sequencer.stop(new PartitionError(ErrorCode.SHUTTING_DOWN, "stopping"));
+    fixture.sequencer.stop(new Failure(ErrorCode.SHUTTING_DOWN, "stopping"));
     assertThat(code(inFlight)).isEqualTo(ErrorCode.OUTCOME_UNKNOWN);
     assertThat(code(parked)).isEqualTo(ErrorCode.OUTCOME_UNKNOWN);
     assertThat(code(send(batch(PRODUCER, 1, 1)))).isEqualTo(ErrorCode.SHUTTING_DOWN);
@@ -299,7 +302,7 @@ class SequencerTest {
     ByteBuffer second = Batches.of(batch(PRODUCER, 1, 1), 200);
     CompletableFuture<AppendResult> throttled = fixture.send(second);
     assertThat(code(throttled)).isEqualTo(ErrorCode.THROTTLED);
-    assertThat(throttled.join().error().message()).contains("4070 of 4096 bytes");
+    assertThat(throttled.join().status().toInfo().getText()).contains("4070 of 4096 bytes");
     assertThat(code(send(batch(PRODUCER, 2, 1)))).isEqualTo(ErrorCode.OUT_OF_ORDER_SEQUENCE);
     fixture.raft.commitAll();
     assertThat(code(send(batch(PRODUCER, 2, 1)))).isEqualTo(ErrorCode.OUT_OF_ORDER_SEQUENCE);
@@ -343,7 +346,7 @@ class SequencerTest {
     CompletableFuture<AppendResult> rejected = fixture.send(Batches.plain(1, 100));
     assertThat(code(rejected)).isEqualTo(ErrorCode.PARTITION_FULL);
     assertThat(ErrorCode.PARTITION_FULL.outcome()).isEqualTo(Outcome.NOT_DONE);
-    assertThat(rejected.join().error().message())
+    assertThat(rejected.join().status().toInfo().getText())
         .contains("holds " + (5000 + 2 * size) + " bytes")
         .contains("exceed its limit of " + (5000 + 2 * size));
     fixture.raft.commitAll();
@@ -369,7 +372,8 @@ class SequencerTest {
     CompletableFuture<AppendResult> rejected = fixture.send(Batches.plain(1, 100));
     assertThat(code(rejected)).isEqualTo(ErrorCode.DISK_FULL);
     assertThat(ErrorCode.DISK_FULL.outcome()).isEqualTo(Outcome.NOT_DONE);
-    assertThat(rejected.join().error().message()).contains("brokers [2, 3] are nearly full");
+    assertThat(rejected.join().status().toInfo().getText())
+        .contains("brokers [2, 3] are nearly full");
     CompletableFuture<Status> moved = new CompletableFuture<>();
     fixture.sequencer.appendWithTime(logStart(1), moved::complete);
     fixture.raft.commitAll();
@@ -385,7 +389,8 @@ class SequencerTest {
     fixture.raft.lead(1);
     CompletableFuture<AppendResult> throttled = fixture.send(Batches.plain(1, 100));
     assertThat(code(throttled)).isEqualTo(ErrorCode.THROTTLED);
-    assertThat(throttled.join().error().message()).contains("900 of 1000 bytes of this broker");
+    assertThat(throttled.join().status().toInfo().getText())
+        .contains("900 of 1000 bytes of this broker");
     fixture.budget.release(900);
     fixture.send(Batches.plain(1, 100));
     assertThat(fixture.budget.used()).isPositive();

@@ -4,6 +4,8 @@ import static io.millrace.broker.partition.SequencerFixture.code;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import com.google.protobuf.ByteString;
+import io.millrace.broker.common.Failure;
+import io.millrace.broker.common.Status;
 import io.millrace.broker.state.BatchId;
 import io.millrace.common.ErrorCode;
 import io.millrace.common.Outcome;
@@ -152,7 +154,7 @@ class ShortLivedProducersTest {
     assertThat(code(small.send(SequencerFixture.batch(3, 0, 1)))).isEqualTo(ErrorCode.THROTTLED);
 
     small.raft.commitAll();
-    small.sequencer.stop(new PartitionError(ErrorCode.SHUTTING_DOWN, "stopped"));
+    small.sequencer.stop(new Failure(ErrorCode.SHUTTING_DOWN, "stopped"));
     assertThat(small.producerMemory.total().used()).isZero();
   }
 }

@@ -63,12 +63,14 @@ public final class TestEnvironments {
         () -> ProducerOwners.TOPICS,
         metrics,
         new EventLog(System::currentTimeMillis),
-        new FatalErrorHandler(onFatal),
-        partition ->
-            Map.of(
-                ControlType.QUEUE,
-                new NoExtension(() -> {}),
-                ControlType.TRANSACTION,
-                new FakeTransactions()));
+        new FatalErrorHandler(onFatal));
+  }
+
+  public static Map<ControlType, PartitionExtension> modules(Partition partition) {
+    return Map.of(
+        ControlType.QUEUE,
+        new NoExtension(() -> {}),
+        ControlType.TRANSACTION,
+        new FakeTransactions());
   }
 }

@@ -46,7 +46,7 @@ class KnownPeersTest {
   }
 
   private static void assertAcceptsOnly(KnownPeers peers, UUID expected) {
-    assertThat(Stream.of(OLD, NEW).filter(id -> peers.checkIncarnation(2, id.toString()) == null))
+    assertThat(Stream.of(OLD, NEW).filter(id -> peers.checkIncarnation(2, id.toString()).isOk()))
         .containsExactly(expected);
   }
 

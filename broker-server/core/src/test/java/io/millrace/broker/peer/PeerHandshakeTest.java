@@ -4,6 +4,8 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import com.google.protobuf.ByteString;
+import io.millrace.broker.common.Failure;
+import io.millrace.broker.common.Status;
 import io.millrace.broker.credentials.ClusterSecret;
 import io.millrace.broker.credentials.PeerTranscript;
 import io.millrace.protocol.message.PeerChannel;
@@ -118,8 +120,8 @@ class PeerHandshakeTest {
 
   @Test
   void initiatorVerifiesTheAcceptorsProof() {
-    OutgoingHandshake handshake = handshake((broker, incarnation) -> null);
-    assertThat(handshake.onHelloResponse(RESPONSE)).isNull();
+    OutgoingHandshake handshake = handshake((broker, incarnation) -> Status.OK);
+    assertThat(handshake.onHelloResponse(RESPONSE)).isEqualTo(Status.OK);
     PeerTranscript transcript = new PeerTranscript(handshake.hello(), 1, RESPONSE);
     assertThat(transcript.isInitiatorProof(handshake.proof().getProof().toByteArray(), SECRET))
         .isTrue();
@@ -127,32 +129,34 @@ class PeerHandshakeTest {
         "it does not know the secret of this cluster; give all brokers the same"
             + " cluster.secret.file";
     assertThat(handshake.onProofResponse(proof(new byte[ClusterSecret.BYTES])))
-        .isEqualTo(rejection);
+        .isEqualTo(Failure.rejected(rejection));
     // A reflected proof.
     assertThat(handshake.onProofResponse(proof(handshake.proof().getProof().toByteArray())))
-        .isEqualTo(rejection);
+        .isEqualTo(Failure.rejected(rejection));
     assertThat(handshake.onProofResponse(proof(transcript.acceptorProof(ClusterSecret.random()))))
-        .isEqualTo(rejection);
-    assertThat(handshake.onProofResponse(proof(transcript.acceptorProof(SECRET)))).isNull();
+        .isEqualTo(Failure.rejected(rejection));
+    assertThat(handshake.onProofResponse(proof(transcript.acceptorProof(SECRET))))
+        .isEqualTo(Status.OK);
   }
 
   @Test
   void initiatorRejectsTheWrongBroker() {
     assertThat(
-            handshake((broker, incarnation) -> null)
+            handshake((broker, incarnation) -> Status.OK)
                 .onHelloResponse(RESPONSE.toBuilder().setBrokerId(3).build()))
-        .isEqualTo("found broker 3 at the address of broker 1; correct cluster.brokers");
+        .isEqualTo(
+            Failure.rejected("found broker 3 at the address of broker 1; correct cluster.brokers"));
     assertThat(
-            handshake((broker, incarnation) -> null)
+            handshake((broker, incarnation) -> Status.OK)
                 .onHelloResponse(RESPONSE.toBuilder().clearNonce().build()))
-        .isEqualTo("its nonce has 0 bytes, not 32");
+        .isEqualTo(Failure.rejected("its nonce has 0 bytes, not 32"));
     OutgoingHandshake rejecting =
-        handshake((broker, incarnation) -> broker + " is not " + incarnation);
+        handshake((broker, incarnation) -> Failure.rejected(broker + " is not " + incarnation));
     rejecting.onHelloResponse(RESPONSE);
     byte[] valid = new PeerTranscript(rejecting.hello(), 1, RESPONSE).acceptorProof(SECRET);
-    assertThat(rejecting.onProofResponse(proof(valid))).isEqualTo("1 is not one");
-    assertThat(handshake((broker, incarnation) -> null).hello().getNonce())
-        .isNotEqualTo(handshake((broker, incarnation) -> null).hello().getNonce());
+    assertThat(rejecting.onProofResponse(proof(valid))).isEqualTo(Failure.rejected("1 is not one"));
+    assertThat(handshake((broker, incarnation) -> Status.OK).hello().getNonce())
+        .isNotEqualTo(handshake((broker, incarnation) -> Status.OK).hello().getNonce());
   }
 
   @Test

@@ -3,6 +3,7 @@ package io.millrace.broker.raft;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import com.alipay.sofa.jraft.util.ByteBufferCollector;
+import io.millrace.jraft.JRaftRuntime;
 import java.net.URLClassLoader;
 import java.util.concurrent.CompletableFuture;
 import org.junit.jupiter.api.Test;

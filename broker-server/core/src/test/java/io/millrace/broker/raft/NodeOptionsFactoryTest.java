@@ -6,6 +6,7 @@ import com.alipay.sofa.jraft.option.NodeOptions;
 import com.alipay.sofa.jraft.option.RaftOptions;
 import com.alipay.sofa.jraft.option.RpcOptions;
 import io.millrace.broker.raft.transport.RaftNodeOptions;
+import io.millrace.jraft.JRaftRuntime;
 import java.lang.reflect.Method;
 import java.util.Set;
 import java.util.TreeSet;

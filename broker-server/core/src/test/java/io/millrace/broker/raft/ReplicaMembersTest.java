@@ -17,6 +17,7 @@ import io.millrace.broker.log.LogConfig;
 import io.millrace.broker.log.segment.LogIdentity;
 import io.millrace.broker.raft.storage.ConfigurationHistory;
 import io.millrace.broker.raft.transport.PeerIds;
+import io.millrace.jraft.JRaftRuntime;
 import java.lang.reflect.Proxy;
 import java.nio.file.Path;
 import java.util.List;

@@ -5,6 +5,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import com.alipay.sofa.jraft.util.RpcFactoryHelper;
 import io.millrace.broker.raft.transport.PeerRpcFactory;
+import io.millrace.jraft.JRaftRuntime;
 import io.netty.util.Version;
 import java.io.File;
 import java.io.IOException;

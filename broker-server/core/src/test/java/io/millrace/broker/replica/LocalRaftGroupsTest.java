@@ -53,7 +53,8 @@ class LocalRaftGroupsTest {
                           throw new AssertionError(what);
                         }),
                     group,
-                    log),
+                    log,
+                    TestEnvironments::modules),
             new LeaderDirectory(1),
             serving,
             () -> {});

@@ -2,6 +2,8 @@ package io.millrace.broker.state;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import io.millrace.broker.common.Failure;
+import io.millrace.broker.common.Status;
 import io.millrace.protocol.topic.ProcessedRanges;
 import java.util.ArrayList;
 import java.util.Arrays;
@@ -31,7 +33,7 @@ class ProcessedOffsetsProperties {
 
   private static ProcessedOffsets build(int offset, List<Integer> steps) {
     List<Long> ranges = ranges(offset, steps);
-    assertThat(ProcessedOffsets.validate(offset, ranges)).isNull();
+    assertThat(ProcessedOffsets.validate(offset, ranges)).isEqualTo(Status.OK);
     return ProcessedOffsets.of(offset, ranges);
   }
 
@@ -126,17 +128,24 @@ class ProcessedOffsetsProperties {
 
   @Example
   void describesInvalidRanges() {
-    assertThat(ProcessedOffsets.validate(-1, List.of())).contains("-1", "negative");
-    assertThat(ProcessedOffsets.validate(5, List.of(4L, 6L))).contains("4 to 6", "below 5");
-    assertThat(ProcessedOffsets.validate(5, List.of(6L, 6L))).contains("6 to 6", "empty");
+    assertThat(ProcessedOffsets.validate(-1, List.of())).asString().contains("-1", "negative");
+    assertThat(ProcessedOffsets.validate(5, List.of(4L, 6L)))
+        .asString()
+        .contains("4 to 6", "below 5");
+    assertThat(ProcessedOffsets.validate(5, List.of(6L, 6L)))
+        .asString()
+        .contains("6 to 6", "empty");
     assertThat(ProcessedOffsets.validate(5, List.of(6L, 9L, 8L, 10L)))
+        .asString()
         .contains("8 to 10", "below 9");
-    assertThat(ProcessedOffsets.validate(5, List.of(6L))).isNotNull();
+    assertThat(ProcessedOffsets.validate(5, List.of(6L))).isInstanceOf(Failure.class);
     List<Long> many = new ArrayList<>();
     for (long i = 0; i <= ProcessedRanges.MAX_PER_MESSAGE; i++) {
       many.add(10 + 2 * i);
       many.add(11 + 2 * i);
     }
-    assertThat(ProcessedOffsets.validate(0, many)).contains("1001 processed ranges", "1000");
+    assertThat(ProcessedOffsets.validate(0, many))
+        .asString()
+        .contains("1001 processed ranges", "1000");
   }
 }

@@ -17,6 +17,7 @@ import io.millrace.broker.cluster.metadata.TopicEntry;
 import io.millrace.broker.cluster.metadata.message.ClassicGroupImage;
 import io.millrace.broker.common.Account;
 import io.millrace.broker.common.ByteBudget;
+import io.millrace.broker.common.Failure;
 import io.millrace.broker.common.FatalErrorHandler;
 import io.millrace.broker.group.GroupCoordinator;
 import io.millrace.broker.group.GroupService;
@@ -358,9 +359,8 @@ final class KafkaCoordinator
 
   /** Throws if no kind of group can have this name. */
   static void checkSyntax(String name) {
-    String problem = GroupNames.validateFreeForm(name);
-    if (problem != null) {
-      throw Errors.INVALID_GROUP_ID.exception(problem);
+    if (GroupNames.validateFreeForm(name) instanceof Failure problem) {
+      throw Errors.INVALID_GROUP_ID.exception(problem.message());
     }
   }
 

@@ -2,6 +2,7 @@ package io.millrace.kafka.protocol;
 
 import static java.util.concurrent.CompletableFuture.failedFuture;
 
+import io.millrace.broker.common.Failure;
 import io.millrace.common.ErrorCode;
 import io.millrace.common.Outcome;
 import io.millrace.protocol.message.ErrorInfo;
@@ -65,9 +66,9 @@ public final class KafkaErrors {
   }
 
   /** Fails a group request that reached a broker which cannot act as the coordinator now. */
-  public static <T> CompletableFuture<T> notServing(ErrorInfo error) {
+  public static <T> CompletableFuture<T> notServing(Failure error) {
     Errors kafka =
-        error.getCode() == ErrorCode.NOT_READY.number()
+        error.code() == ErrorCode.NOT_READY
             ? Errors.COORDINATOR_NOT_AVAILABLE
             : Errors.NOT_COORDINATOR;
     return failedFuture(kafka.exception());
@@ -133,13 +134,13 @@ public final class KafkaErrors {
   }
 
   /** For the acknowledgements of a share consumer. */
-  public static ApiError ofAcknowledgement(ErrorInfo error) {
+  public static ApiError ofAcknowledgement(Failure error) {
     Errors kafka =
-        switch (ErrorCode.of(error.getCode())) {
+        switch (error.code()) {
           case LEASE_LOST -> Errors.INVALID_RECORD_STATE;
           case NOT_LEADER, UNKNOWN_PARTITION, UNKNOWN_QUEUE -> Errors.NOT_LEADER_OR_FOLLOWER;
           default -> Errors.REQUEST_TIMED_OUT;
         };
-    return new ApiError(kafka, error.getText());
+    return new ApiError(kafka, error.message());
   }
 }

@@ -8,6 +8,7 @@ import io.millrace.auth.Permission;
 import io.millrace.broker.BrokerServices;
 import io.millrace.broker.cluster.LeaderCaller;
 import io.millrace.broker.cluster.metadata.PartitionKey;
+import io.millrace.broker.common.Failure;
 import io.millrace.broker.common.Uuids;
 import io.millrace.broker.state.GroupNames;
 import io.millrace.common.DeadLetterNames;
@@ -73,9 +74,9 @@ record QueueCalls(BrokerServices broker, QueueApis apis) {
   }
 
   static void requireValidName(String group) {
-    String problem = GroupNames.validate(group);
-    if (problem != null) {
-      throw Errors.INVALID_GROUP_ID.exception(problem + ", because a share group is a queue");
+    if (GroupNames.validate(group) instanceof Failure problem) {
+      throw Errors.INVALID_GROUP_ID.exception(
+          problem.message() + ", because a share group is a queue");
     }
   }
 

@@ -10,7 +10,9 @@ import static org.apache.kafka.common.requests.ShareRequestMetadata.INITIAL_EPOC
 import io.millrace.auth.Permission;
 import io.millrace.broker.BrokerServices;
 import io.millrace.broker.cluster.metadata.TopicEntry;
+import io.millrace.broker.common.Failure;
 import io.millrace.broker.common.RejectedException;
+import io.millrace.broker.common.Status;
 import io.millrace.broker.common.Uuids;
 import io.millrace.broker.partition.Partition;
 import io.millrace.broker.state.GroupNames;
@@ -24,7 +26,6 @@ import io.millrace.kafka.protocol.Ids;
 import io.millrace.kafka.protocol.KafkaErrors;
 import io.millrace.kafka.protocol.KafkaRequest;
 import io.millrace.protocol.message.AcquiredRange;
-import io.millrace.protocol.message.ErrorInfo;
 import io.millrace.protocol.message.QueueInfo;
 import io.millrace.protocol.message.QueueReceiveRequest;
 import io.millrace.protocol.message.QueueReceiveResponse;
@@ -423,9 +424,10 @@ final class ShareFetchApis {
     return queueApis
         .settle(queue, settlements)
         .thenApply(
-            errors ->
-                errors.stream()
-                    .filter(error -> error.getCode() != 0)
+            results ->
+                results.stream()
+                    .filter(Failure.class::isInstance)
+                    .map(Failure.class::cast)
                     .findFirst()
                     .map(KafkaErrors::ofAcknowledgement)
                     .orElse(ApiError.NONE));
@@ -450,7 +452,7 @@ final class ShareFetchApis {
             .toList());
   }
 
-  private CompletableFuture<List<ErrorInfo>> expireLeases(Worker worker, QueueInfo queue) {
+  private CompletableFuture<List<Status>> expireLeases(Worker worker, QueueInfo queue) {
     TopicEntry topic = broker.metadata().state().topic(queue.getTopic());
     if (topic == null || !worker.request.caller().allows(Permission.TOPIC_READ, topic.name())) {
       return completedFuture(List.of());

@@ -8,8 +8,11 @@ import io.millrace.broker.config.ConfigKey;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.util.List;
 import java.util.Map;
 import java.util.Properties;
+import java.util.Set;
+import java.util.stream.Collectors;
 import org.junit.jupiter.api.Test;
 
 /**
@@ -21,6 +24,21 @@ class ConfigReferenceTest {
   private static final Path PAGE =
       Path.of("..", "..", "docs", "reference", "broker-configuration.md");
 
+  private static final Set<String> FIRST =
+      Set.of(
+          "broker.id",
+          "broker.rack",
+          "listen",
+          "advertised",
+          "data.dir",
+          "cluster.brokers",
+          "cluster.secret.file",
+          "auth.enabled",
+          "tls.certificate",
+          "tls.key",
+          "http.listen",
+          "kafka.listen");
+
   private static String page() {
     StringBuilder page =
         new StringBuilder(
@@ -31,19 +49,27 @@ class ConfigReferenceTest {
             unknown or a value is invalid. Sizes are bytes, or integers with KiB, MiB or GiB. The effective
             values are logged at startup. In a value, `${NAME}` stands for an environment variable.
 
-            | Key | Required | Description |
-            |---|---|---|
+            ## The settings that matter
+
+            `cluster up` and `broker configure` write a working file. These are the ones to review.
             """);
-    for (ConfigKey<?> key : BrokerConfig.of(required(), 1 << 30, Extensions.settings()).keys()) {
-      page.append("| `")
-          .append(key.name())
-          .append("` | ")
-          .append(key.defaultValue() == null ? "required" : "")
-          .append(" | ")
-          .append(key.doc())
-          .append(" |\n");
+    List<ConfigKey<?>> keys = BrokerConfig.of(required(), 1 << 30, Extensions.settings()).keys();
+    var byImportance =
+        keys.stream().collect(Collectors.partitioningBy(key -> FIRST.contains(key.name())));
+    assertThat(byImportance.get(true)).hasSameSizeAs(FIRST);
+    return page
+        + table(byImportance.get(true))
+        + "\n## All others\n"
+        + table(byImportance.get(false));
+  }
+
+  private static String table(List<ConfigKey<?>> keys) {
+    var table = new StringBuilder("\n| Key | Description |\n|---|---|\n");
+    for (ConfigKey<?> key : keys) {
+      String required = key.defaultValue() == null ? " Required." : "";
+      table.append("| `%s` | %s%s |\n".formatted(key.name(), key.doc(), required));
     }
-    return page.toString();
+    return table.toString();
   }
 
   private static Properties required() {

@@ -231,7 +231,7 @@ class GroupsIT {
       return false;
     }
     UUID topic = cluster.broker(from).metadata().state().topic(TOPIC).id();
-    if (!cluster.broker(from).moveLeader(topic, partition, to).get().started()) {
+    if (!cluster.broker(from).moveLeader(topic, partition, to).get().isOk()) {
       return false;
     }
     try {

@@ -12,7 +12,7 @@ import io.millrace.client.producer.ProducerRecord;
 import io.millrace.client.queue.QueueConsumerConfig;
 import io.millrace.client.queue.QueueRecord;
 import io.millrace.common.TopicPartition;
-import io.millrace.kafka.KafkaListener;
+import io.millrace.kafka.KafkaSettings;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -165,7 +165,7 @@ class MonitoringIT extends MonitoringTestBase {
   void coversKafkaClients() {
     createTopic("views", 1);
     produce("views", 5);
-    int port = cluster.broker(1).address(KafkaListener.LISTEN).getPort();
+    int port = cluster.broker(1).address(KafkaSettings.LISTEN).getPort();
     Map<String, Object> config =
         Map.of(
             "bootstrap.servers",

@@ -37,7 +37,7 @@ class ArchitectureTest {
           .toList();
 
   /** Main classes, without generated ones. */
-  private static final JavaClasses MAIN =
+  static final JavaClasses MAIN =
       new ClassFileImporter()
           .withImportOption(
               file ->

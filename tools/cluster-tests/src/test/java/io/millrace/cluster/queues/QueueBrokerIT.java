@@ -180,7 +180,7 @@ class QueueBrokerIT {
               () -> {
                 cluster.moveLeader(name, 0, leader);
                 var result = cluster.broker(leader).moveLeader(topicId, 0, follower).join();
-                return result.reason().contains("building its indexes");
+                return result.toInfo().getText().contains("building its indexes");
               });
     } finally {
       loading.set(false);

@@ -4,7 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.millrace.broker.Broker;
-import io.millrace.broker.cluster.controller.LeaderMover;
+import io.millrace.broker.common.Status;
 import io.millrace.broker.io.DiskSpace;
 import io.millrace.broker.io.SimulatedDisk;
 import io.millrace.client.ClientConfig;
@@ -223,13 +223,13 @@ class FullDiskIT {
     disks.get(follower).lose(FOREIGN);
     fill(disks.get(follower));
     assertThat(produce(TOPIC, 1000)).isEqualTo(1000);
-    assertThat(moveLeader(follower).reason()).contains("is lagging");
+    assertThat(moveLeader(follower).toInfo().getText()).contains("is lagging");
     disks.get(follower).lose(FOREIGN);
     awaitLogEnd(follower, 1020);
-    cluster.await("a leader that is not behind", () -> moveLeader(follower).started());
+    cluster.await("a leader that is not behind", () -> moveLeader(follower).isOk());
   }
 
-  private LeaderMover.Result moveLeader(int to) {
+  private Status moveLeader(int to) {
     Broker leader = cluster.broker(cluster.leaderOf(TOPIC, 0));
     return leader.moveLeader(leader.metadata().state().topic(TOPIC).id(), 0, to).join();
   }

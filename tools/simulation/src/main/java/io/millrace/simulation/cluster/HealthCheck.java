@@ -1,6 +1,6 @@
 package io.millrace.simulation.cluster;
 
-import io.millrace.broker.cluster.metadata.MetadataRaftGroup;
+import io.millrace.broker.cluster.metadata.RaftGroupId;
 import io.millrace.broker.common.RejectedException;
 import io.millrace.common.MillraceException;
 import io.millrace.protocol.frame.ApiKind;
@@ -100,7 +100,7 @@ final class HealthCheck {
         replicas.values().stream().map(ReplicaStatus::getReplica).collect(Collectors.toSet());
     String topic = replicas.values().iterator().next().getTopic();
     int expected =
-        group.equals(MetadataRaftGroup.NAME) ? run.brokers.size() : run.replicasOf(topic);
+        group.equals(RaftGroupId.METADATA_NAME) ? run.brokers.size() : run.replicasOf(topic);
     targets.putIfAbsent(
         group,
         replicas.values().stream().mapToLong(ReplicaStatus::getCommitIndex).max().orElseThrow());

@@ -73,9 +73,7 @@ public final class ClusterController implements AutoCloseable {
       return Long.MAX_VALUE;
     }
     if (metadataGroup.isFresh()
-        && metadata
-            .submitAndWait(MetadataCommands.setFeatureLevel(level), COMMAND_MILLIS)
-            .isEmpty()) {
+        && metadata.submitAndWait(MetadataCommands.setFeatureLevel(level), COMMAND_MILLIS).isOk()) {
       LOG.info("Raised the feature level to {}", level);
     }
     return UPGRADE_RETRY_MILLIS;

@@ -8,6 +8,8 @@ import io.millrace.broker.cluster.metadata.MetadataRaftGroup;
 import io.millrace.broker.cluster.metadata.MetadataState;
 import io.millrace.broker.cluster.metadata.PartitionEntry;
 import io.millrace.broker.cluster.metadata.RaftGroupId;
+import io.millrace.broker.common.Failure;
+import io.millrace.broker.common.Status;
 import java.util.List;
 import java.util.Map;
 import java.util.TreeMap;
@@ -77,10 +79,10 @@ public final class DecommissionDriver {
 
   private void submit(MetadataState state, Map<RaftGroupId, List<Integer>> targets)
       throws InterruptedException {
-    String error =
+    Status status =
         metadata.submitAndWait(MetadataCommands.setTargets(state, targets), COMMAND_MILLIS);
-    if (!error.isEmpty()) {
-      LOG.info("Failed to reassign replicas, will retry: {}", error);
+    if (status instanceof Failure error) {
+      LOG.info("Failed to reassign replicas, will retry: {}", error.message());
     }
   }
 

@@ -6,8 +6,10 @@ import io.millrace.broker.cluster.metadata.PartitionEntry;
 import io.millrace.broker.cluster.metadata.RaftGroupId;
 import io.millrace.broker.cluster.metadata.ReplicaEntry;
 import io.millrace.broker.cluster.metadata.TopicEntry;
+import io.millrace.broker.common.Failure;
 import io.millrace.broker.common.FatalErrorHandler;
 import io.millrace.broker.common.Scheduler;
+import io.millrace.broker.common.Status;
 import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.List;
@@ -181,7 +183,7 @@ public final class LeaderBalancer implements LeaderDirectory.Listener, AutoClose
   }
 
   private void handleResult(
-      LeaderBalancePlanner.Move move, LeaderMover.Result result, @Nullable Throwable failure) {
+      LeaderBalancePlanner.Move move, Status result, @Nullable Throwable failure) {
     FatalErrorHandler.reportIfError(failure);
     synchronized (this) {
       if (!move.equals(moving)) {
@@ -189,8 +191,8 @@ public final class LeaderBalancer implements LeaderDirectory.Listener, AutoClose
       }
       if (failure != null) {
         abandonTransfer(move, String.valueOf(failure));
-      } else if (!result.started()) {
-        abandonTransfer(move, result.reason());
+      } else if (result instanceof Failure error) {
+        abandonTransfer(move, error.message());
       }
     }
   }

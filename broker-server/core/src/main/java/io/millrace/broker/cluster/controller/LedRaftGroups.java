@@ -2,6 +2,7 @@ package io.millrace.broker.cluster.controller;
 
 import io.millrace.broker.cluster.metadata.RaftGroupId;
 import io.millrace.broker.cluster.metadata.RaftMember;
+import io.millrace.broker.common.Status;
 import java.util.Collection;
 import java.util.List;
 import java.util.Map;
@@ -43,8 +44,8 @@ public interface LedRaftGroups {
   /** Queries the brokers' replicas. Brokers that do not respond in time are omitted. */
   CompletableFuture<List<MemberState>> queryMembers(RaftGroupId key, Collection<Integer> brokers);
 
-  /** Changes the configuration. Completes with an error message, which is empty on success. */
-  CompletableFuture<String> change(
+  /** Changes the configuration. */
+  CompletableFuture<Status> change(
       RaftGroupId key, Collection<RaftMember> voters, Collection<RaftMember> learners);
 
   /**
@@ -57,8 +58,8 @@ public interface LedRaftGroups {
   /** Returns whether the broker's replica could take over leadership immediately. */
   boolean couldLead(RaftGroupId key, int broker);
 
-  /** Starts a leadership transfer. Completes with an error message, which is empty on success. */
-  CompletableFuture<String> moveLeader(RaftGroupId key, int toBroker);
+  /** Starts a leadership transfer. */
+  CompletableFuture<Status> moveLeader(RaftGroupId key, int toBroker);
 
   /** Makes the local replica the only voter, during an unsafe recovery. Idempotent. */
   void forceSingleVoter(RaftGroupId key, RaftMember self);

@@ -7,8 +7,10 @@ import io.millrace.broker.cluster.metadata.MetadataState;
 import io.millrace.broker.cluster.metadata.PartitionEntry;
 import io.millrace.broker.cluster.metadata.RaftGroupId;
 import io.millrace.broker.cluster.metadata.RaftMember;
+import io.millrace.broker.common.Failure;
 import io.millrace.broker.common.FatalErrorHandler;
 import io.millrace.broker.common.Platform;
+import io.millrace.broker.common.Status;
 import java.util.ArrayList;
 import java.util.Collection;
 import java.util.HashMap;
@@ -83,7 +85,7 @@ public final class MembershipDriver {
   private record Work(RaftGroupId key, LedRaftGroups.LeaderState leader, PartitionEntry target) {}
 
   /** A step in flight. It is abandoned when the term changes. */
-  private record Started(long term, long sinceMillis, CompletableFuture<String> outcome) {}
+  private record Started(long term, long sinceMillis, CompletableFuture<Status> outcome) {}
 
   /**
    * Takes the next step for each group, and returns the delay until the next pass in milliseconds.
@@ -177,8 +179,11 @@ public final class MembershipDriver {
       }
     }
     if (!terms.isEmpty()) {
-      String failure = submit(MetadataCommands.claimChanges(self, terms));
-      String text = failure.isEmpty() ? "starting" : "waiting for the metadata leader: " + failure;
+      Status status = submit(MetadataCommands.claimChanges(self, terms));
+      String text =
+          status instanceof Failure error
+              ? "waiting for the metadata leader: " + error.message()
+              : "starting";
       terms.keySet().forEach(key -> progress.put(key, text));
     }
     return claimed;
@@ -196,13 +201,13 @@ public final class MembershipDriver {
     }
     inFlight.remove(key);
     if (step != null && step.outcome().isDone()) {
-      String failure = await(step.outcome(), 0, "the change failed");
-      if (!failure.isEmpty()) {
+      Status status = await(step.outcome(), 0, Failure.rejected("the change failed"));
+      if (status instanceof Failure error) {
         LOG.info(
             "Membership change of {} failed and will be retried: {}",
             metadata.state().nameOf(key),
-            failure);
-        progress.put(key, "retrying: " + failure);
+            error.message());
+        progress.put(key, "retrying: " + error.message());
         pausedUntil.put(key, nowMillis.getAsLong() + FAILED_PAUSE_MILLIS);
       }
     }
@@ -210,7 +215,7 @@ public final class MembershipDriver {
     return until == null || until <= nowMillis.getAsLong();
   }
 
-  private Started started(long term, CompletableFuture<String> outcome) {
+  private Started started(long term, CompletableFuture<Status> outcome) {
     return new Started(term, nowMillis.getAsLong(), outcome);
   }
 
@@ -266,17 +271,15 @@ public final class MembershipDriver {
     } else if (next instanceof MembershipPlan.MoveLeader move) {
       transferLeadership(work, move.brokers());
     } else if (next instanceof MembershipPlan.Report report) {
-      String failure =
+      Status status =
           submit(
               MetadataCommands.replicasLeft(
                   self, key, leader.term(), report.left(), leader.voters()));
-      progress.put(
-          key,
-          failure.isEmpty()
-              ? "reported the new members"
-              : "failed to report the new members: " + failure);
-      if (!failure.isEmpty()) {
+      if (status instanceof Failure error) {
+        progress.put(key, "failed to report the new members: " + error.message());
         pausedUntil.put(key, nowMillis.getAsLong() + FAILED_PAUSE_MILLIS);
+      } else {
+        progress.put(key, "reported the new members");
       }
     }
   }
@@ -300,7 +303,7 @@ public final class MembershipDriver {
     pausedUntil.put(key, nowMillis.getAsLong() + FAILED_PAUSE_MILLIS);
   }
 
-  private String submit(MetadataCommand command) throws InterruptedException {
+  private Status submit(MetadataCommand command) throws InterruptedException {
     return metadata.submitAndWait(command, COMMAND_MILLIS);
   }
 

@@ -170,13 +170,9 @@ public final class MetadataCommands {
       Collection<RaftMember> voters) {
     ReplicasLeft.Builder left =
         ReplicasLeft.newBuilder().setBroker(broker).setGroup(groupTerm(key, term));
-    replicas.forEach(replica -> left.addReplicas(nameOf(RaftMember.of(replica))));
-    voters.forEach(voter -> left.addVoters(nameOf(voter)));
+    replicas.forEach(replica -> left.addReplicas(RaftMember.of(replica).toName()));
+    voters.forEach(voter -> left.addVoters(voter.toName()));
     return MetadataCommand.newBuilder().setReplicasLeft(left).build();
-  }
-
-  static ReplicaName nameOf(RaftMember member) {
-    return ReplicaName.newBuilder().setBroker(member.broker()).setIdx(member.idx()).build();
   }
 
   private static GroupTerm groupTerm(RaftGroupId key, long term) {

@@ -127,7 +127,7 @@ final class MetadataImages {
     }
     partition.removed().forEach(replica -> image.addRemoved(toImage(replica)));
     if (partition.soleSurvivor() != null) {
-      image.setSoleSurvivor(MetadataCommands.nameOf(partition.soleSurvivor()));
+      image.setSoleSurvivor(partition.soleSurvivor().toName());
     }
     return image
         .setLastIdx(partition.lastIdx())

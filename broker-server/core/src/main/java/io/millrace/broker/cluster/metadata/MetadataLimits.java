@@ -49,7 +49,8 @@ public final class MetadataLimits {
       return;
     }
     Map<Counter, Long> before = usage(state);
-    Map<Counter, Long> after = usage(state.apply(state.index() + 1, command).state());
+    Map<Counter, Long> after =
+        usage(MetadataTransitions.apply(state, state.index() + 1, command).state());
     Map<Counter, Long> growth = new HashMap<>();
     for (Counter counter : after.keySet()) {
       long added = after.get(counter) - before.getOrDefault(counter, 0L);
@@ -77,7 +78,7 @@ public final class MetadataLimits {
    */
   private void checkRoomToDrain(MetadataCommand command) {
     MetadataState state = committed.get();
-    MetadataState.Step drained = state.apply(state.index() + 1, command);
+    MetadataState.Step drained = MetadataTransitions.apply(state, state.index() + 1, command);
     List<BrokerEntry> others =
         drained.state().brokers().stream().filter(each -> !each.draining()).toList();
     if (!MetadataResults.isDone(drained.result())

@@ -38,9 +38,6 @@ import org.slf4j.LoggerFactory;
  */
 public final class MetadataRaftGroup implements ReplicaStateMachine {
 
-  /** Name of the Raft group. */
-  public static final String NAME = "meta";
-
   /** Stands for the sidecar's state where a module is identified by its field numbers. */
   public static final int SIDECAR_FIELD = 60;
 
@@ -281,7 +278,8 @@ public final class MetadataRaftGroup implements ReplicaStateMachine {
           "metadata entry " + index + " has an older format; copy the records to a new cluster");
     }
     MetadataState before = state;
-    MetadataState.Step step = reportingUnknownField(() -> applied.apply(index, command));
+    MetadataState.Step step =
+        reportingUnknownField(() -> MetadataTransitions.apply(applied, index, command));
     membersChanged |=
         !Objects.equals(applied.metadataGroup(), step.state().metadataGroup())
             || !applied.brokersById().equals(step.state().brokersById());

@@ -1,10 +1,13 @@
 package io.millrace.broker.cluster.metadata;
 
+import com.google.protobuf.InvalidProtocolBufferException;
 import io.millrace.broker.cluster.message.MetadataResult;
+import io.millrace.broker.common.Failure;
+import io.millrace.broker.common.Status;
 import io.millrace.common.ErrorCode;
-import io.millrace.protocol.frame.Errors;
-import io.millrace.protocol.message.ErrorInfo;
+import io.millrace.protocol.message.MetadataCommandResponse;
 import io.millrace.protocol.message.ResponseContext;
+import java.io.UncheckedIOException;
 
 /** Builds and reads {@link MetadataResult}s. */
 public final class MetadataResults {
@@ -32,13 +35,29 @@ public final class MetadataResults {
     return result.getErrorCode() == ErrorCode.NONE.number();
   }
 
-  public static ErrorInfo errorInfo(MetadataResult result) {
-    return Errors.info(code(result), result.getErrorText());
+  public static Status status(MetadataResult result) {
+    return isDone(result) ? Status.OK : new Failure(code(result), result.getErrorText());
+  }
+
+  /** Returns the response to a command that another broker has forwarded. */
+  public static MetadataCommandResponse toResponse(MetadataResult result) {
+    return MetadataCommandResponse.newBuilder()
+        .setIndex(result.getIndex())
+        .setResult(result.toByteString())
+        .build();
+  }
+
+  public static MetadataResult fromResponse(MetadataCommandResponse response) {
+    try {
+      return MetadataResult.parseFrom(response.getResult());
+    } catch (InvalidProtocolBufferException e) {
+      throw new UncheckedIOException(e);
+    }
   }
 
   /** Returns the context for a client's response, with the error if the command failed. */
   public static ResponseContext.Builder toContext(MetadataResult result) {
     var context = ResponseContext.newBuilder().setMetadataIndex(result.getIndex());
-    return isDone(result) ? context : context.setError(errorInfo(result));
+    return isDone(result) ? context : context.setError(status(result).toInfo());
   }
 }

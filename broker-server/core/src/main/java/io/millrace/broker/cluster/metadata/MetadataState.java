@@ -4,7 +4,6 @@ import static java.util.Objects.requireNonNull;
 
 import com.google.protobuf.ByteString;
 import com.google.protobuf.InvalidProtocolBufferException;
-import io.millrace.broker.cluster.message.MetadataCommand;
 import io.millrace.broker.cluster.message.MetadataImage;
 import io.millrace.broker.cluster.message.MetadataResult;
 import io.millrace.broker.common.RejectedException;
@@ -27,9 +26,6 @@ import org.jspecify.annotations.Nullable;
 /**
  * An immutable snapshot of the cluster metadata: brokers, topics, replica assignments, tombstones,
  * producer ids, consumer groups, the feature level and the parts of modules.
- *
- * <p>{@link #apply} is deterministic. It uses no clock, configuration or randomness, so all
- * replicas reach the same state.
  *
  * @param index the log index of the last applied command plus {@code skipped}. It never decreases.
  * @param skipped the offset that unsafe recoveries and restores added to the index. Clients and
@@ -145,28 +141,6 @@ public record MetadataState(
     deletedById = Collections.unmodifiableNavigableMap(deletedById);
     groups = Collections.unmodifiableNavigableMap(groups);
     losses = List.copyOf(losses);
-  }
-
-  /**
-   * Applies the command of one log entry. The command is validated again, because the state may
-   * have changed since it was proposed. A rejected command only advances the index.
-   *
-   * @throws IllegalArgumentException if the entry was already applied or the command is unknown
-   */
-  public Step apply(long entryIndex, MetadataCommand command) {
-    long next = entryIndex + skipped;
-    if (next <= index) {
-      throw new IllegalArgumentException(
-          "cannot apply metadata entry " + entryIndex + " after entry " + (index - skipped));
-    }
-    try {
-      Draft draft = draft(next);
-      MetadataResult.Builder result = MetadataTransitions.apply(this, draft, command);
-      draft.parts = parts.apply(command, draft.build(), result);
-      return new Step(draft.build(), result.setIndex(draft.index).build());
-    } catch (RejectedException e) {
-      return new Step(draft(next).build(), MetadataResults.error(next, e.code(), e.text()));
-    }
   }
 
   /** Returns a mutable copy with a new index. */

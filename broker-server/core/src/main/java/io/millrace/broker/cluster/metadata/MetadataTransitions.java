@@ -29,14 +29,43 @@ import java.util.UUID;
  * Applies metadata commands. Each transition reads the previous state and changes a draft of the
  * next one, or throws {@link RejectedException}.
  *
- * <p>All replicas must decide alike, so limits that may differ between versions are checked before
- * proposing instead. See {@link TopicSettingsRules}.
+ * <p>All replicas must decide alike, so no transition uses a clock, a setting or chance. Limits
+ * that may differ between versions are checked before proposing instead. See {@link
+ * TopicSettingsRules}.
  */
-final class MetadataTransitions {
+public final class MetadataTransitions {
 
   private MetadataTransitions() {}
 
-  static MetadataResult.Builder apply(MetadataState state, Draft draft, MetadataCommand command) {
+  /**
+   * Applies the command of one log entry. The command is validated again, because the state may
+   * have changed since it was proposed. A rejected command only advances the index.
+   *
+   * @throws IllegalArgumentException if the entry was already applied or the command is unknown
+   */
+  public static MetadataState.Step apply(
+      MetadataState state, long entryIndex, MetadataCommand command) {
+    long next = entryIndex + state.skipped();
+    if (next <= state.index()) {
+      throw new IllegalArgumentException(
+          "cannot apply metadata entry "
+              + entryIndex
+              + " after entry "
+              + (state.index() - state.skipped()));
+    }
+    try {
+      Draft draft = state.draft(next);
+      MetadataResult.Builder result = transition(state, draft, command);
+      draft.parts = state.parts().apply(command, draft.build(), result);
+      return new MetadataState.Step(draft.build(), result.setIndex(draft.index).build());
+    } catch (RejectedException e) {
+      return new MetadataState.Step(
+          state.draft(next).build(), MetadataResults.error(next, e.code(), e.text()));
+    }
+  }
+
+  private static MetadataResult.Builder transition(
+      MetadataState state, Draft draft, MetadataCommand command) {
     MetadataResult.Builder result = MetadataResult.newBuilder();
     switch (command.getCommandCase()) {
       case CREATE_TOPIC -> result.setTopicId(createTopic(state, draft, command.getCreateTopic()));

@@ -8,6 +8,9 @@ import org.jspecify.annotations.Nullable;
 /** Identifies a Raft group: either a partition or the metadata group. */
 public record RaftGroupId(UUID topicId, int partition) implements Comparable<RaftGroupId> {
 
+  /** The name of the metadata's Raft group. */
+  public static final String METADATA_NAME = "meta";
+
   public static final RaftGroupId METADATA = new RaftGroupId(new UUID(0, 0), 0);
 
   /**
@@ -26,7 +29,7 @@ public record RaftGroupId(UUID topicId, int partition) implements Comparable<Raf
 
   /** Returns the name used in Raft messages and on disk. */
   public String raftGroupName() {
-    return isMetadata() ? MetadataRaftGroup.NAME : ReplicaId.raftGroupName(topicId, partition);
+    return isMetadata() ? METADATA_NAME : ReplicaId.raftGroupName(topicId, partition);
   }
 
   ByteString topicBytes() {

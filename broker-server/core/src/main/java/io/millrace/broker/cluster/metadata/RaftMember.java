@@ -1,5 +1,6 @@
 package io.millrace.broker.cluster.metadata;
 
+import io.millrace.broker.cluster.message.ReplicaName;
 import java.util.Comparator;
 
 /** Identifies a replica within its Raft group. See {@link ReplicaEntry} for {@code idx}. */
@@ -21,5 +22,9 @@ public record RaftMember(int broker, int idx) implements Comparable<RaftMember> 
   @Override
   public String toString() {
     return "b" + broker + ":0" + (idx == 0 ? "" : ":" + idx);
+  }
+
+  public ReplicaName toName() {
+    return ReplicaName.newBuilder().setBroker(broker).setIdx(idx).build();
   }
 }

@@ -164,7 +164,7 @@ final class ReassignmentTransitions {
    */
   private static boolean isAtTarget(PartitionEntry raftGroup, ReplicasLeft report) {
     List<ReplicaName> target =
-        raftGroup.voters().stream().map(RaftMember::of).map(MetadataCommands::nameOf).toList();
+        raftGroup.voters().stream().map(RaftMember::of).map(RaftMember::toName).toList();
     return raftGroup.leaving().isEmpty() && report.getVotersList().containsAll(target);
   }
 

@@ -210,7 +210,7 @@ public final class SegmentReader implements Closeable {
     // Check the header alone first, because a large corrupt range has many candidates.
     SegmentCursor probe = new SegmentCursor(start);
     probe.load(read(start.position(), BatchHeader.SIZE), 0);
-    if (probe.mismatch() != null) {
+    if (!probe.checkLoaded().isOk()) {
       return false;
     }
     SegmentScanner.Result result = new SegmentScanner(file, size, probe, true, throttler).next();
@@ -285,7 +285,7 @@ public final class SegmentReader implements Closeable {
   boolean stoppedAtLowerTerm() {
     return corruption != null
         && !corruption.incomplete()
-        && cursor.mismatch() == null
+        && cursor.checkLoaded().isOk()
         && cursor.headerTerm() > 0
         && cursor.headerTerm() < cursor.term();
   }

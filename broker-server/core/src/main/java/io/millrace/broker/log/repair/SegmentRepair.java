@@ -2,6 +2,8 @@ package io.millrace.broker.log.repair;
 
 import static java.util.Objects.requireNonNull;
 
+import io.millrace.broker.common.Failure;
+import io.millrace.broker.common.Status;
 import io.millrace.broker.io.Disk;
 import io.millrace.broker.io.DiskFile;
 import io.millrace.broker.io.Quarantine;
@@ -313,7 +315,7 @@ public final class SegmentRepair {
           throw new AssertionError("a prefix has no gap");
         };
     try {
-      return rebuild(plan, none) == null;
+      return rebuild(plan, none).isOk();
     } catch (InterruptedException e) {
       throw new AssertionError("only a fetch waits", e);
     }
@@ -324,10 +326,9 @@ public final class SegmentRepair {
    * one.
    *
    * @param plan a plan with a known header
-   * @return null on success, otherwise why verification failed; the log is then unchanged
+   * @return the result of the verification. After a failure, the log is unchanged.
    */
-  public @Nullable String rebuild(Plan plan, EntrySource source)
-      throws IOException, InterruptedException {
+  public Status rebuild(Plan plan, EntrySource source) throws IOException, InterruptedException {
     Path log = plan.report.log();
     Path unverified = log.resolveSibling(log.getFileName() + UNVERIFIED);
     try {
@@ -341,13 +342,13 @@ public final class SegmentRepair {
         }
         target.sync();
       }
-      String problem =
-          problemWith(
+      Status status =
+          checkRebuilt(
               SegmentVerifier.verify(disk, unverified, inspector.throttler()), plan, footer);
-      if (problem == null) {
+      if (status.isOk()) {
         install(plan.report.name(), unverified);
       }
-      return problem;
+      return status;
     } finally {
       disk.deleteIfExists(unverified); // Frees the space, in case the disk filled up.
     }
@@ -422,21 +423,22 @@ public final class SegmentRepair {
     WriteBack.write(file, bytes, file.size());
   }
 
-  private static @Nullable String problemWith(
+  private static Status checkRebuilt(
       SegmentReport result, Plan plan, @Nullable SegmentFooter footer) {
     for (CorruptRange range : result.corrupt()) {
       if (!plan.isInTail(range)) {
-        return range.toString();
+        return Failure.corrupt(range.toString());
       }
     }
     if (footer != null && !footer.equals(result.footer())) {
-      return "the rebuilt segment has footer " + result.footer() + ", expected " + footer;
+      return Failure.corrupt(
+          "the rebuilt segment has footer " + result.footer() + ", expected " + footer);
     }
     boolean moreFilesMissing = footer != null && footer.lastIndex() + 1 < plan.nextIndex();
     SegmentName end = new SegmentName(result.nextOffset(), result.nextIndex());
     return moreFilesMissing || end.equals(plan.end)
-        ? null
-        : "the rebuilt segment ends at " + end + ", expected " + plan.end;
+        ? Status.OK
+        : Failure.corrupt("the rebuilt segment ends at " + end + ", expected " + plan.end);
   }
 
   private void install(SegmentName name, Path file) throws IOException {

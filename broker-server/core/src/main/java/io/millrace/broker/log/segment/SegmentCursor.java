@@ -1,5 +1,7 @@
 package io.millrace.broker.log.segment;
 
+import io.millrace.broker.common.Failure;
+import io.millrace.broker.common.Status;
 import io.millrace.protocol.batch.BatchHeader;
 import java.nio.ByteBuffer;
 import java.util.zip.CRC32C;
@@ -94,23 +96,24 @@ public final class SegmentCursor {
     return BatchHeader.partitionLeaderEpoch(header, 0);
   }
 
-  /** Explains why the loaded header cannot be the next batch, or returns null. */
-  public @Nullable String mismatch() {
-    String problem = headerProblem(header, 0);
-    if (problem == null && BatchHeader.baseOffset(header, 0) != offset) {
-      return "base offset " + BatchHeader.baseOffset(header, 0) + ", expected " + offset;
+  /** Checks that the loaded header can be that of the next batch. */
+  public Status checkLoaded() {
+    Status status = checkHeader(header, 0);
+    if (status.isOk() && BatchHeader.baseOffset(header, 0) != offset) {
+      return Failure.corrupt(
+          "base offset " + BatchHeader.baseOffset(header, 0) + ", expected " + offset);
     }
-    return problem;
+    return status;
   }
 
-  /** Explains why a batch header is not valid anywhere in a log, or returns null. */
-  public static @Nullable String headerProblem(ByteBuffer batch, int at) {
+  /** Checks the rules that hold for a batch header anywhere in a log. */
+  public static Status checkHeader(ByteBuffer batch, int at) {
     long size = BatchHeader.sizeInBytes(batch, at);
     if (BatchHeader.magic(batch, at) != BatchHeader.MAGIC) {
-      return "invalid magic " + BatchHeader.magic(batch, at);
+      return Failure.corrupt("invalid magic " + BatchHeader.magic(batch, at));
     }
     if (size < BatchHeader.SIZE || size > LogSegment.MAX_BYTES) {
-      return "invalid batch size " + size;
+      return Failure.corrupt("invalid batch size " + size);
     }
     int delta = BatchHeader.lastOffsetDelta(batch, at);
     int count = BatchHeader.recordCount(batch, at);
@@ -119,9 +122,9 @@ public final class SegmentCursor {
     if (BatchHeader.isControl(batch, at)
         ? delta != -1 || count != 0
         : delta < 0 || count < minCount) {
-      return count + " records with last offset delta " + delta;
+      return Failure.corrupt(count + " records with last offset delta " + delta);
     }
-    return null;
+    return Status.OK;
   }
 
   /**

@@ -1,5 +1,7 @@
 package io.millrace.broker.log.segment;
 
+import io.millrace.broker.common.Failure;
+import io.millrace.broker.common.Status;
 import io.millrace.broker.io.Disk;
 import io.millrace.broker.io.DiskFile;
 import java.io.IOException;
@@ -37,9 +39,8 @@ public record SegmentMetadata(
       SegmentHeader.ReadResult start = SegmentHeader.read(file, log);
       SegmentFooter.At end = null;
       if (start.header() != null) {
-        String mismatch = mismatch(start.header(), name, identity);
-        if (mismatch != null) {
-          throw new LogFormatException(log + ": " + mismatch);
+        if (checkHeader(start.header(), name, identity) instanceof Failure mismatch) {
+          throw new LogFormatException(log + ": " + mismatch.message());
         }
         end = SegmentFooter.find(file, size);
       }
@@ -47,15 +48,16 @@ public record SegmentMetadata(
     }
   }
 
-  /** Explains why a header does not have the expected name and identity, or returns null. */
-  public static @Nullable String mismatch(
-      SegmentHeader header, SegmentName name, LogIdentity identity) {
+  /** Checks that a header has the expected name and identity. */
+  private static Status checkHeader(SegmentHeader header, SegmentName name, LogIdentity identity) {
     if (!header.identity().equals(identity)) {
-      return "the segment belongs to " + header.identity() + ", expected " + identity;
+      return Failure.corrupt(
+          "the segment belongs to " + header.identity() + ", expected " + identity);
     }
     if (!header.name().equals(name)) {
-      return "the segment was written as " + header.name() + ".log; restore that name";
+      return Failure.corrupt(
+          "the segment was written as " + header.name() + ".log; restore that name");
     }
-    return null;
+    return Status.OK;
   }
 }

@@ -1,5 +1,6 @@
 package io.millrace.broker.log.segment;
 
+import io.millrace.broker.common.Failure;
 import io.millrace.broker.io.DiskFile;
 import io.millrace.broker.io.Throttler;
 import io.millrace.protocol.batch.BatchHeader;
@@ -68,9 +69,8 @@ public final class SegmentScanner {
       return stop(Result.INCOMPLETE, "incomplete batch header of " + remaining + " bytes");
     }
     cursor.load(buffer, fill(cursor.position(), BatchHeader.SIZE));
-    String mismatch = cursor.mismatch();
-    if (mismatch != null) {
-      return stop(Result.CORRUPT, mismatch);
+    if (cursor.checkLoaded() instanceof Failure mismatch) {
+      return stop(Result.CORRUPT, mismatch.message());
     }
     int size = (int) BatchHeader.sizeInBytes(cursor.header(), 0);
     if (size > remaining) {

@@ -3,11 +3,12 @@ package io.millrace.broker.raft.transport;
 import com.alipay.sofa.jraft.entity.EnumOutter.EntryType;
 import com.alipay.sofa.jraft.entity.RaftOutter.EntryMeta;
 import com.alipay.sofa.jraft.rpc.RpcRequests.AppendEntriesRequest;
+import io.millrace.broker.common.Failure;
+import io.millrace.broker.common.Status;
 import io.millrace.protocol.batch.BatchHeader;
 import java.nio.ByteBuffer;
 import java.util.List;
 import java.util.function.Consumer;
-import org.jspecify.annotations.Nullable;
 
 /**
  * Validates AppendEntries requests before JRaft handles them, one at a time.
@@ -50,47 +51,45 @@ public final class AppendEntriesGuard {
     this.onDivergence = onDivergence;
   }
 
-  /** Returns the reason for rejecting the request, or null if it is valid. */
-  @Nullable String validate(AppendEntriesRequest request) {
-    String divergence = findDivergence(request);
-    if (divergence != null) {
-      onDivergence.accept(divergence);
+  Status validate(AppendEntriesRequest request) {
+    if (checkAppliedTerms(request) instanceof Failure divergence) {
+      onDivergence.accept(divergence.message());
       return divergence;
     }
-    return findCorruption(request);
+    return checkBatches(request);
   }
 
-  private @Nullable String findDivergence(AppendEntriesRequest request) {
+  private Status checkAppliedTerms(AppendEntriesRequest request) {
     // Read the applied index before the term. An entry is applied only after its term was seen, so
     // a stale leader is never compared with newer entries.
     long appliedIndex = applied.appliedIndex();
     if (request.getTerm() < applied.currentTerm()) {
-      return null; // JRaft rejects a stale leader, whose log may differ.
+      return Status.OK; // JRaft rejects a stale leader, whose log may differ.
     }
     long index = request.getPrevLogIndex();
-    String found = compare(index, request.getPrevLogTerm(), appliedIndex, request);
-    for (int i = 0; found == null && i < request.getEntriesCount() && index < appliedIndex; i++) {
+    Status found = compare(index, request.getPrevLogTerm(), appliedIndex, request);
+    for (int i = 0; found.isOk() && i < request.getEntriesCount() && index < appliedIndex; i++) {
       index++;
       found = compare(index, request.getEntries(i).getTerm(), appliedIndex, request);
     }
     return found;
   }
 
-  private @Nullable String compare(
-      long index, long term, long appliedIndex, AppendEntriesRequest request) {
+  private Status compare(long index, long term, long appliedIndex, AppendEntriesRequest request) {
     if (index == 0 || index > appliedIndex) {
-      return null;
+      return Status.OK;
     }
     long own = applied.termAt(index);
     if (own != 0 && own != term) {
       own = applied.newestTermAt(index);
     }
     if (own == 0 || own == term) {
-      return null;
+      return Status.OK;
     }
-    return ("divergence: entry %s is committed here in term %s,"
-            + " but %s, leader of term %s, has it in term %s")
-        .formatted(index, own, request.getServerId(), request.getTerm(), term);
+    return Failure.rejected(
+        ("divergence: entry %s is committed here in term %s,"
+                + " but %s, leader of term %s, has it in term %s")
+            .formatted(index, own, request.getServerId(), request.getTerm(), term));
   }
 
   /**
@@ -139,9 +138,9 @@ public final class AppendEntriesGuard {
     return false;
   }
 
-  private static @Nullable String findCorruption(AppendEntriesRequest request) {
+  private static Status checkBatches(AppendEntriesRequest request) {
     if (!request.hasData()) {
-      return null;
+      return Status.OK;
     }
     ByteBuffer data = request.getData().asReadOnlyByteBuffer();
     long index = request.getPrevLogIndex();
@@ -149,18 +148,20 @@ public final class AppendEntriesGuard {
       index++;
       int length = Math.toIntExact(meta.getDataLen());
       if (length > data.remaining()) {
-        return "entry " + index + " claims " + length + " bytes, " + data.remaining() + " are left";
+        return Failure.corrupt(
+            "entry " + index + " claims " + length + " bytes, " + data.remaining() + " are left");
       }
       if (meta.getType() == EntryType.ENTRY_TYPE_DATA) {
         ByteBuffer batch = data.slice(data.position(), length);
         if (length < BatchHeader.SIZE
             || BatchHeader.sizeInBytes(batch, 0) != length
             || !BatchHeader.isIntact(batch, 0)) {
-          return "entry " + index + " was corrupted in transit from " + request.getServerId();
+          return Failure.corrupt(
+              "entry " + index + " was corrupted in transit from " + request.getServerId());
         }
       }
       data.position(data.position() + length);
     }
-    return null;
+    return Status.OK;
   }
 }

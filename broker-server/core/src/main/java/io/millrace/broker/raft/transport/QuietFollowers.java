@@ -1,10 +1,13 @@
 package io.millrace.broker.raft.transport;
 
+import static io.millrace.broker.raft.election.ElectionPolicy.QUIESCENT_HEARTBEAT_MILLIS;
+
 import com.alipay.sofa.jraft.ReplicatorGroup;
 import com.alipay.sofa.jraft.core.SuspendedHeartbeats;
 import com.alipay.sofa.jraft.entity.PeerId;
 import com.alipay.sofa.jraft.rpc.RpcRequests.AppendEntriesRequest;
 import com.alipay.sofa.jraft.rpc.RpcRequests.AppendEntriesResponse;
+import io.millrace.broker.raft.election.ElectionPolicy;
 import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.HashSet;
@@ -16,25 +19,20 @@ import java.util.function.LongSupplier;
 
 /**
  * Sends few heartbeats to followers that have every entry and know that it is committed. The pings
- * between brokers stand in for the others, as for CockroachDB's quiescent ranges.
+ * between brokers replace the others, as for CockroachDB's quiescent ranges.
  *
- * <p>A follower gets a heartbeat every {@link #QUIET_MILLIS}, and otherwise at the next check
- * after:
+ * <p>A follower gets a heartbeat every {@link ElectionPolicy#QUIESCENT_HEARTBEAT_MILLIS}, and
+ * otherwise at the next check after:
  *
  * <ul>
  *   <li>a new entry, because only a later message tells it that the entry is committed;
  *   <li>a request for a pre-vote, which shows that a replica has restarted or lost its leader;
- *   <li>its broker was down, or this one was paused, because it may then have lost its patience.
+ *   <li>its broker was down, or this one was paused, because that shortens its election timeout.
  * </ul>
  *
  * <p>Reads confirm their leader with heartbeats of their own, which are always sent. Thread-safe.
  */
 public final class QuietFollowers {
-
-  public static final int QUIET_MILLIS = 4000;
-
-  /** A follower's patience is at most the time for which it has seen its leader's broker up. */
-  private static final int MIN_UP_MILLIS = 2 * QUIET_MILLIS;
 
   private record Follower(String group, SuspendedHeartbeats heartbeats) {}
 
@@ -83,7 +81,9 @@ public final class QuietFollowers {
   public synchronized void check() {
     long now = nowMillis.getAsLong();
     // All are due together, so that they share a frame.
-    boolean due = Math.floorDiv(now, QUIET_MILLIS) != Math.floorDiv(lastCheckMillis, QUIET_MILLIS);
+    boolean due =
+        Math.floorDiv(now, QUIESCENT_HEARTBEAT_MILLIS)
+            != Math.floorDiv(lastCheckMillis, QUIESCENT_HEARTBEAT_MILLIS);
     lastCheckMillis = now;
     byBroker.forEach(
         (brokerId, followers) -> {
@@ -104,6 +104,6 @@ public final class QuietFollowers {
   }
 
   private boolean isSteady(int brokerId) {
-    return steadyMillis.applyAsLong(brokerId) >= MIN_UP_MILLIS;
+    return ElectionPolicy.allowsQuiescence(steadyMillis.applyAsLong(brokerId));
   }
 }

@@ -2,22 +2,19 @@ package io.millrace.broker.raft.transport;
 
 import com.alipay.sofa.jraft.ReplicatorGroup;
 import com.alipay.sofa.jraft.conf.Configuration;
-import com.alipay.sofa.jraft.option.NodeOptions;
 import com.alipay.sofa.jraft.rpc.RpcRequests.AppendEntriesRequest;
 import com.alipay.sofa.jraft.rpc.RpcRequests.RequestVoteRequest;
 import io.millrace.broker.peer.PeerNetwork;
+import io.millrace.jraft.DynamicTimeouts;
 import java.util.function.BooleanSupplier;
 import java.util.function.Consumer;
-import java.util.function.IntSupplier;
 import java.util.function.Supplier;
 
 /**
  * Passes broker-specific objects to a Raft group's RPC client. JRaft creates that client with a
  * process-wide factory, but one process can host several brokers.
- *
- * <p>It also lets the broker extend JRaft's timeouts, which JRaft reads again for every check.
  */
-public final class RaftNodeOptions extends NodeOptions {
+public final class RaftNodeOptions extends DynamicTimeouts {
 
   /** Follows the requests to the followers, in order to limit how much their replicators read. */
   public interface FlowControl {
@@ -59,31 +56,8 @@ public final class RaftNodeOptions extends NodeOptions {
       BooleanSupplier requiresFsync) {}
 
   final Group group;
-  private IntSupplier patienceMillis = () -> 0;
-  private int minLeaseMillis;
 
   public RaftNodeOptions(Group group) {
     this.group = group;
-  }
-
-  /**
-   * Raises the election timeout and the leader lease to a value that may change at any time. Call
-   * this after setting the election timeout, and before the node starts. It also fixes the shortest
-   * lease, so that a fast election does not shorten the winner's.
-   */
-  public void extendTimeoutsTo(IntSupplier millis) {
-    minLeaseMillis = super.getLeaderLeaseTimeoutMs();
-    patienceMillis = millis;
-  }
-
-  @Override
-  public int getElectionTimeoutMs() {
-    return Math.max(super.getElectionTimeoutMs(), patienceMillis.getAsInt());
-  }
-
-  @Override
-  public int getLeaderLeaseTimeoutMs() {
-    return Math.max(
-        Math.max(minLeaseMillis, super.getLeaderLeaseTimeoutMs()), patienceMillis.getAsInt());
   }
 }

@@ -2,8 +2,10 @@ package io.millrace.broker.replica.repair;
 
 import static java.util.Objects.requireNonNull;
 
+import io.millrace.broker.common.Failure;
 import io.millrace.broker.common.Mark;
 import io.millrace.broker.common.Probe;
+import io.millrace.broker.common.Status;
 import io.millrace.broker.io.DiskSpace;
 import io.millrace.broker.log.BatchEntry;
 import io.millrace.broker.log.ReadableLog;
@@ -103,13 +105,13 @@ final class RangeRepair {
         if (!checkDiskSpace(plan)) {
           return Outcome.WAIT;
         }
-        String error = segments.rebuild(plan, new GapFetcher(plan, peers));
-        if (error == null) {
+        if (segments.rebuild(plan, new GapFetcher(plan, peers)) instanceof Failure error) {
+          reason += " (" + error.message() + ")";
+        } else {
           Probe.mark(Mark.RANGE_REPAIR);
           LOG.info("{}: repaired {} from other replicas", name, plan.gaps());
           return reopen();
         }
-        reason += " (" + error + ")";
       }
     }
     if (segment.gaps().isEmpty()) {
@@ -292,9 +294,9 @@ final class RangeRepair {
     if (nextSegment != null) {
       target.salvage.quarantineFrom(nextSegment);
     }
-    String error = firstIndexes.contains(lost.firstIndex()) ? null : truncateSegment(lost, peers);
-    if (error != null) {
-      return waitFor("cannot be salvaged: " + error);
+    if (!firstIndexes.contains(lost.firstIndex())
+        && truncateSegment(lost, peers) instanceof Failure error) {
+      return waitFor("cannot be salvaged: " + error.message());
     }
     target.checkpoints().quarantineAbove(lost.firstIndex() - 1);
     target.saveHealth(
@@ -303,17 +305,17 @@ final class RangeRepair {
     return Outcome.CONTINUE;
   }
 
-  /** Rebuilds a segment up to the lost range. Returns an error message, or null on success. */
-  private @Nullable String truncateSegment(Gap lost, List<PeerLog> peers)
+  /** Rebuilds a segment up to the lost range. */
+  private Status truncateSegment(Gap lost, List<PeerLog> peers)
       throws IOException, InterruptedException {
     boolean corruptTail = lost.firstIndex() == lost.nextIndex();
     Plan segment = segments.plan(corruptTail ? lost.firstIndex() - 1 : lost.firstIndex());
     if (segment == null || segment.header() == null) {
-      return "the segment of entry " + lost.firstIndex() + " is missing";
+      return Failure.rejected("the segment of entry " + lost.firstIndex() + " is missing");
     }
     Plan kept = SegmentRepair.endingBefore(segment, lost);
     return firstGapWithoutSource(kept, peers) != null
-        ? "no reachable replica has " + kept.gaps()
+        ? Failure.rejected("no reachable replica has " + kept.gaps())
         : segments.rebuild(kept, new GapFetcher(kept, peers));
   }
 

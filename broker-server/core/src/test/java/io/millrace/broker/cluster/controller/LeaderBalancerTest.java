@@ -7,6 +7,8 @@ import io.millrace.broker.cluster.FakeCluster;
 import io.millrace.broker.cluster.metadata.ProposalOutcome;
 import io.millrace.broker.cluster.metadata.ReplicaId;
 import io.millrace.broker.cluster.metadata.TopicEntry;
+import io.millrace.broker.common.Failure;
+import io.millrace.broker.common.Status;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.UUID;
@@ -20,7 +22,7 @@ class LeaderBalancerTest {
 
   private final FakeCluster cluster = FakeCluster.started(3);
   private final List<LeaderBalancePlanner.Move> moves = new ArrayList<>();
-  private final List<CompletableFuture<LeaderMover.Result>> replies = new ArrayList<>();
+  private final List<CompletableFuture<Status>> replies = new ArrayList<>();
   private final List<Integer> slowUplinks = new ArrayList<>();
   private boolean active = true;
   private long term = 10;
@@ -29,7 +31,7 @@ class LeaderBalancerTest {
   private final LeaderMover mover =
       move -> {
         moves.add(move);
-        CompletableFuture<LeaderMover.Result> reply = new CompletableFuture<>();
+        CompletableFuture<Status> reply = new CompletableFuture<>();
         replies.add(reply);
         return reply;
       };
@@ -79,7 +81,7 @@ class LeaderBalancerTest {
   /** The leader hands over and the new one announces itself. */
   private void finish(int move) {
     LeaderBalancePlanner.Move done = moves.get(move);
-    replies.get(move).complete(new LeaderMover.Result(true, ""));
+    replies.get(move).complete(Status.OK);
     cluster.node(done.from()).leaders.localStopped(ORDERS, done.key().partition());
     cluster.lead(topic(), done.key().partition(), done.to(), ++term);
   }
@@ -150,7 +152,7 @@ class LeaderBalancerTest {
   @Test
   void skipsAPartitionAfterARejectedTransfer() {
     quiet();
-    replies.get(0).complete(new LeaderMover.Result(false, "broker 2 is 40 entries behind"));
+    replies.get(0).complete(Failure.rejected("broker 2 is 40 entries behind"));
     cluster.scheduler.advance(2 * LeaderBalancer.TICK_MILLIS);
     assertThat(moves).hasSize(2);
     assertThat(moves.get(1).key()).isNotEqualTo(moves.get(0).key());
@@ -163,7 +165,7 @@ class LeaderBalancerTest {
   @Test
   void abandonsATransferAfterTheTimeout() {
     quiet();
-    replies.get(0).complete(new LeaderMover.Result(true, ""));
+    replies.get(0).complete(Status.OK);
     cluster.scheduler.advance(LeaderBalancer.MOVE_TIMEOUT_MILLIS + LeaderBalancer.TICK_MILLIS);
     assertThat(moves).hasSize(2);
     assertThat(moves.get(1).key()).isNotEqualTo(moves.get(0).key());

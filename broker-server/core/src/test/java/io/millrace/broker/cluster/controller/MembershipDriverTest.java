@@ -7,6 +7,7 @@ import io.millrace.broker.cluster.FakeMetadata;
 import io.millrace.broker.cluster.metadata.MetadataCommands;
 import io.millrace.broker.cluster.metadata.RaftGroupId;
 import io.millrace.broker.cluster.metadata.RaftMember;
+import io.millrace.broker.common.Status;
 import java.util.ArrayList;
 import java.util.Collection;
 import java.util.List;
@@ -38,7 +39,7 @@ class MembershipDriverTest {
     }
 
     @Override
-    public CompletableFuture<String> change(
+    public CompletableFuture<Status> change(
         RaftGroupId key, Collection<RaftMember> voters, Collection<RaftMember> learners) {
       throw new AssertionError("leads nothing");
     }
@@ -54,7 +55,7 @@ class MembershipDriverTest {
     }
 
     @Override
-    public CompletableFuture<String> moveLeader(RaftGroupId key, int toBroker) {
+    public CompletableFuture<Status> moveLeader(RaftGroupId key, int toBroker) {
       throw new AssertionError("leads nothing");
     }
 
@@ -98,9 +99,9 @@ class MembershipDriverTest {
     }
 
     @Override
-    public CompletableFuture<String> moveLeader(RaftGroupId key, int toBroker) {
+    public CompletableFuture<Status> moveLeader(RaftGroupId key, int toBroker) {
       movedTo.add(toBroker);
-      return CompletableFuture.completedFuture("");
+      return CompletableFuture.completedFuture(Status.OK);
     }
   }
 

@@ -14,6 +14,8 @@ import io.millrace.broker.cluster.metadata.RaftGroupId;
 import io.millrace.broker.cluster.metadata.RaftMember;
 import io.millrace.broker.cluster.metadata.ReplicaEntry;
 import io.millrace.broker.cluster.metadata.ReplicaId;
+import io.millrace.broker.common.Failure;
+import io.millrace.broker.common.Status;
 import io.millrace.common.ErrorCode;
 import java.util.ArrayList;
 import java.util.Collection;
@@ -60,7 +62,7 @@ final class MembershipSimulation {
   private final Map<Integer, LedRaftGroups.LeaderState> beliefs = new TreeMap<>();
 
   /** A change that stalls until an entry is appended or the term ends. */
-  private record Unheard(Set<RaftMember> voters, CompletableFuture<String> outcome) {}
+  private record Unheard(Set<RaftMember> voters, CompletableFuture<Status> outcome) {}
 
   private Unheard unheard;
   private int nudged;
@@ -118,14 +120,14 @@ final class MembershipSimulation {
     }
 
     @Override
-    public CompletableFuture<String> change(
+    public CompletableFuture<Status> change(
         RaftGroupId key, Collection<RaftMember> newVoters, Collection<RaftMember> learners) {
       LeaderState led = beliefs.get(broker);
       boolean leads = led != null && led.term() == term && led.self().equals(leader);
       boolean possible = leads && newVoters.stream().allMatch(running::contains);
       int fate = random.nextInt(5);
       if (!possible || fate == 0) {
-        return CompletableFuture.completedFuture("Leader stepped down.");
+        return CompletableFuture.completedFuture(Failure.rejected("Leader stepped down."));
       }
       if (fate == 4 && unheard == null) {
         unheard = new Unheard(new TreeSet<>(newVoters), new CompletableFuture<>());
@@ -135,10 +137,10 @@ final class MembershipSimulation {
       if (fate == 1) {
         // The change committed, but its leader never learns that.
         elect();
-        return CompletableFuture.completedFuture("Leader stepped down.");
+        return CompletableFuture.completedFuture(Failure.rejected("Leader stepped down."));
       }
       believe();
-      return CompletableFuture.completedFuture("");
+      return CompletableFuture.completedFuture(Status.OK);
     }
 
     @Override
@@ -151,9 +153,9 @@ final class MembershipSimulation {
         if (change.voters().stream().allMatch(running::contains)) {
           commitConfiguration(change.voters());
           believe();
-          change.outcome().complete("");
+          change.outcome().complete(Status.OK);
         } else {
-          change.outcome().complete("failed to catch up");
+          change.outcome().complete(Failure.rejected("failed to catch up"));
         }
       }
     }
@@ -164,11 +166,11 @@ final class MembershipSimulation {
     }
 
     @Override
-    public CompletableFuture<String> moveLeader(RaftGroupId key, int toBroker) {
+    public CompletableFuture<Status> moveLeader(RaftGroupId key, int toBroker) {
       if (beliefs.get(broker) != null && leader != null && leader.broker() == broker) {
         elect();
       }
-      return CompletableFuture.completedFuture("");
+      return CompletableFuture.completedFuture(Status.OK);
     }
 
     @Override
@@ -213,7 +215,7 @@ final class MembershipSimulation {
       beliefs.remove(leader.broker());
     }
     if (unheard != null) {
-      unheard.outcome().complete("Leader stepped down.");
+      unheard.outcome().complete(Failure.rejected("Leader stepped down."));
       unheard = null;
     }
     term++;

@@ -90,7 +90,7 @@ class GrowthTransitionsTest {
 
   /** Also passes the state through a checkpoint. */
   private ErrorCode apply(MetadataCommand command) {
-    MetadataState.Step step = state.apply(state.index() + 1, command);
+    MetadataState.Step step = MetadataTransitions.apply(state, state.index() + 1, command);
     state = MetadataState.EMPTY.restore(step.state().image());
     return MetadataResults.code(step.result());
   }

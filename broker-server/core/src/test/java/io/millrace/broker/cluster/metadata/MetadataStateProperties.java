@@ -88,8 +88,8 @@ class MetadataStateProperties {
     long index = 0;
     for (MetadataCommand command : all) {
       index += 1 + (index % 3); // leave gaps for other entry types
-      MetadataState.Step first = one.apply(index, command);
-      MetadataState.Step second = two.apply(index, command);
+      MetadataState.Step first = MetadataTransitions.apply(one, index, command);
+      MetadataState.Step second = MetadataTransitions.apply(two, index, command);
       assertThat(first.result()).isEqualTo(second.result());
       one = first.state();
       two = second.state();
@@ -109,10 +109,10 @@ class MetadataStateProperties {
         assertThat(restored).isEqualTo(replayed);
         assertThat(restored.image()).isEqualTo(replayed.image());
       }
-      MetadataState.Step step = replayed.apply(i + 1, all.get(i));
+      MetadataState.Step step = MetadataTransitions.apply(replayed, i + 1, all.get(i));
       replayed = step.state();
       if (i >= at) {
-        MetadataState.Step again = restored.apply(i + 1, all.get(i));
+        MetadataState.Step again = MetadataTransitions.apply(restored, i + 1, all.get(i));
         assertThat(again.result()).isEqualTo(step.result());
         restored = again.state();
       }
@@ -129,7 +129,7 @@ class MetadataStateProperties {
     Set<Long> producerIds = new HashSet<>();
     for (int i = 0; i < all.size(); i++) {
       MetadataState before = state;
-      MetadataState.Step step = state.apply(i + 1, all.get(i));
+      MetadataState.Step step = MetadataTransitions.apply(state, i + 1, all.get(i));
       state = step.state();
       MetadataResult result = step.result();
       if (!MetadataResults.isDone(result)) {

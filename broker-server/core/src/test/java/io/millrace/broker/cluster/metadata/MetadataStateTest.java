@@ -25,7 +25,7 @@ class MetadataStateTest {
   private MetadataState state = MetadataState.EMPTY;
 
   private MetadataResult apply(MetadataCommand command) {
-    MetadataState.Step step = state.apply(state.index() + 1, command);
+    MetadataState.Step step = MetadataTransitions.apply(state, state.index() + 1, command);
     state = step.state();
     assertThat(step.result().getIndex()).isEqualTo(state.index());
     return step.result();
@@ -283,10 +283,11 @@ class MetadataStateTest {
 
   @Test
   void anUnknownCommandOrAnOldIndexStopsTheReplica() {
-    assertThatThrownBy(() -> state.apply(9, MetadataCommand.getDefaultInstance()))
+    assertThatThrownBy(
+            () -> MetadataTransitions.apply(state, 9, MetadataCommand.getDefaultInstance()))
         .isInstanceOf(IllegalArgumentException.class)
         .hasMessageContaining("newer");
-    assertThatThrownBy(() -> state.apply(3, Commands.register(1)))
+    assertThatThrownBy(() -> MetadataTransitions.apply(state, 3, Commands.register(1)))
         .isInstanceOf(IllegalArgumentException.class)
         .hasMessageContaining("entry 3");
   }

@@ -4,6 +4,7 @@ import static io.millrace.broker.log.TestBatches.records;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
+import io.millrace.broker.common.Status;
 import io.millrace.broker.io.SimulatedDisk;
 import io.millrace.broker.log.BatchEntry;
 import io.millrace.broker.log.FsyncPolicy;
@@ -106,11 +107,11 @@ class SegmentRepairTest {
       }
       assertThat(found.isIntact()).as("byte %d is noticed", at).isFalse();
       asked += found.gaps().size();
-      String wrong = repair.rebuild(found, this::entry);
-      if (wrong != null) {
+      Status wrong = repair.rebuild(found, this::entry);
+      if (!wrong.isOk()) {
         wrong = repair.rebuild(SegmentRepair.refetchAll(found), this::entry);
       }
-      assertThat(wrong).as("byte %d", at).isNull();
+      assertThat(wrong).as("byte %d", at).isEqualTo(Status.OK);
       byte[] now = disk.content(victim);
       if (found.report().footer() == null) {
         // Recovery rewrites the footer.
@@ -146,7 +147,7 @@ class SegmentRepairTest {
         assertThat(disk.content(victim)).hasSize(whole.length);
         continue;
       }
-      assertThat(repair().rebuild(found, this::entry)).as("byte %d", at).isNull();
+      assertThat(repair().rebuild(found, this::entry)).as("byte %d", at).isEqualTo(Status.OK);
       byte[] now = disk.content(victim);
       boolean tailIsLeft = !Arrays.equals(now, whole);
       if (tailIsLeft) {
@@ -184,7 +185,7 @@ class SegmentRepairTest {
                     assertThat(gap.firstIndex()).isEqualTo(first);
                     assertThat(gap.nextIndex()).isEqualTo(found.witnessIndex());
                   });
-          assertThat(repair.rebuild(found, this::entry)).isNull();
+          assertThat(repair.rebuild(found, this::entry)).isEqualTo(Status.OK);
           Path victim = segments.get(at + i);
           assertThat(disk.content(victim)).isEqualTo(pristine.get(victim));
           next = firstOf(segments.get(at + i + 1));
@@ -207,7 +208,8 @@ class SegmentRepairTest {
     SegmentName begin = SegmentName.parse(segments.get(1));
     assertThat(repair().plan(begin.firstIndex())).isNull();
     assertThat(repair().planMissingPrefix(SegmentName.parse(segments.get(2)))).isNull();
-    assertThat(repair().rebuild(repair().planMissingPrefix(begin), this::entry)).isNull();
+    assertThat(repair().rebuild(repair().planMissingPrefix(begin), this::entry))
+        .isEqualTo(Status.OK);
     try (PartitionLog log = open(new RecoveryHint(0, null, false))) {
       assertThat(log.firstIndex()).isEqualTo(begin.firstIndex());
       assertThat(log.logStartOffset()).isEqualTo(begin.baseOffset());
@@ -252,9 +254,10 @@ class SegmentRepairTest {
     disk.flip(victim, pristine.get(victim).length / 2, 3);
     disk.lose(segments.get(2));
     SegmentRepair repair = repair();
-    assertThat(repair.rebuild(repair.plan(firstOf(victim)), this::entry)).isNull();
+    assertThat(repair.rebuild(repair.plan(firstOf(victim)), this::entry)).isEqualTo(Status.OK);
     assertThat(disk.content(victim)).isEqualTo(pristine.get(victim));
-    assertThat(repair.rebuild(repair.plan(firstOf(segments.get(2))), this::entry)).isNull();
+    assertThat(repair.rebuild(repair.plan(firstOf(segments.get(2))), this::entry))
+        .isEqualTo(Status.OK);
     try (PartitionLog log = open(new RecoveryHint(0, null, false))) {
       assertThat(log.lastIndex()).isEqualTo(ENTRIES);
     }
@@ -268,6 +271,7 @@ class SegmentRepairTest {
     Plan found = repair().plan(firstOf(victim));
     long wrongIndex = found.gaps().get(0).firstIndex();
     assertThat(repair().rebuild(found, index -> index == wrongIndex ? other(index) : entry(index)))
+        .asString()
         .contains("chain");
     assertThat(disk.allContent()).isEqualTo(before);
   }

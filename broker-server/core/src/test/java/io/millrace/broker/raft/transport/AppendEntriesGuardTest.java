@@ -6,6 +6,7 @@ import com.alipay.sofa.jraft.entity.EnumOutter.EntryType;
 import com.alipay.sofa.jraft.entity.RaftOutter.EntryMeta;
 import com.alipay.sofa.jraft.rpc.RpcRequests.AppendEntriesRequest;
 import com.google.protobuf.ByteString;
+import io.millrace.broker.common.Status;
 import io.millrace.protocol.batch.ControlBatch;
 import io.millrace.protocol.batch.ControlType;
 import java.nio.ByteBuffer;
@@ -54,13 +55,13 @@ class AppendEntriesGuardTest {
 
   @Test
   void acceptsEntriesMatchingTheAppliedLog() {
-    assertThat(guard.validate(request(2, 1, 1, 1L, 2L, 2L).build())).isNull();
+    assertThat(guard.validate(request(2, 1, 1, 1L, 2L, 2L).build())).isEqualTo(Status.OK);
     assertThat(divergences).isEmpty();
   }
 
   @Test
   void anotherTermAtAnAppliedEntryIsDivergence() {
-    String rejection = guard.validate(request(3, 2, 1, 3L).build());
+    String rejection = guard.validate(request(3, 2, 1, 3L).build()).toInfo().getText();
     assertThat(rejection)
         .contains("entry 3 is committed here in term 2")
         .contains("has it in term 3")
@@ -70,13 +71,13 @@ class AppendEntriesGuardTest {
 
   @Test
   void anotherTermBeforeTheFirstEntryIsDivergenceToo() {
-    assertThat(guard.validate(request(3, 3, 1).build())).contains("entry 3");
+    assertThat(guard.validate(request(3, 3, 1).build())).asString().contains("entry 3");
     assertThat(divergences).hasSize(1);
   }
 
   @Test
   void aConflictAboveTheAppliedIndexIsOrdinaryRaft() {
-    assertThat(guard.validate(request(3, 3, 2, 3L).build())).isNull();
+    assertThat(guard.validate(request(3, 3, 2, 3L).build())).isEqualTo(Status.OK);
     assertThat(divergences).isEmpty();
   }
 
@@ -84,9 +85,11 @@ class AppendEntriesGuardTest {
   @Test
   void unflushedReplacementIsNotDivergence() {
     newest.put(3L, 3L);
-    assertThat(guard.validate(request(3, 2, 1, 3L).build())).isNull();
+    assertThat(guard.validate(request(3, 2, 1, 3L).build())).isEqualTo(Status.OK);
     assertThat(divergences).isEmpty();
-    assertThat(guard.validate(request(4, 2, 1, 4L).build())).contains("committed here in term 3");
+    assertThat(guard.validate(request(4, 2, 1, 4L).build()))
+        .asString()
+        .contains("committed here in term 3");
   }
 
   /** A follower that has just resynced can truncate more of its log than the leader has. */
@@ -117,7 +120,7 @@ class AppendEntriesGuardTest {
 
   @Test
   void aStaleLeaderIsLeftToJRaft() {
-    assertThat(guard.validate(request(1, 2, 1, 1L).build())).isNull();
+    assertThat(guard.validate(request(1, 2, 1, 1L).build())).isEqualTo(Status.OK);
     assertThat(divergences).isEmpty();
   }
 
@@ -126,7 +129,7 @@ class AppendEntriesGuardTest {
     ByteBuffer batch = ControlBatch.encode(ControlType.NO_OP.code(), new byte[] {1, 2, 3});
     AppendEntriesRequest.Builder whole = request(2, 4, 2);
     whole.addEntries(data(2, batch.remaining())).setData(ByteString.copyFrom(batch.duplicate()));
-    assertThat(guard.validate(whole.build())).isNull();
+    assertThat(guard.validate(whole.build())).isEqualTo(Status.OK);
 
     for (int bit = 17 * 8; bit < batch.remaining() * 8; bit++) {
       byte[] corrupt = new byte[batch.remaining()];
@@ -137,7 +140,10 @@ class AppendEntriesGuardTest {
               .addEntries(data(2, corrupt.length))
               .setData(ByteString.copyFrom(corrupt))
               .build();
-      assertThat(guard.validate(request)).as("bit %d", bit).contains("entry 5 was corrupted");
+      assertThat(guard.validate(request))
+          .as("bit %d", bit)
+          .asString()
+          .contains("entry 5 was corrupted");
     }
     assertThat(divergences).isEmpty();
   }
@@ -149,7 +155,7 @@ class AppendEntriesGuardTest {
             .addEntries(data(2, 100))
             .setData(ByteString.copyFrom(new byte[99]))
             .build();
-    assertThat(guard.validate(request)).contains("claims 100 bytes, 99 are left");
+    assertThat(guard.validate(request)).asString().contains("claims 100 bytes, 99 are left");
   }
 
   /** Decoded data can be a slice of a larger array. */

@@ -1,5 +1,6 @@
 package io.millrace.broker.raft.transport;
 
+import static io.millrace.broker.raft.election.ElectionPolicy.QUIESCENT_HEARTBEAT_MILLIS;
 import static io.millrace.jraft.Fakes.fake;
 import static org.assertj.core.api.Assertions.assertThat;
 
@@ -63,9 +64,9 @@ class QuietFollowersTest {
   @Test
   void idleFollowerGetsOneHeartbeatPerQuietPeriod() {
     heartbeatSucceeds(40);
-    pass(QuietFollowers.QUIET_MILLIS - INTERVAL_MILLIS);
+    pass(QUIESCENT_HEARTBEAT_MILLIS - INTERVAL_MILLIS);
     assertThat(timers).isEmpty();
-    pass(2 * QuietFollowers.QUIET_MILLIS);
+    pass(2 * QUIESCENT_HEARTBEAT_MILLIS);
     assertThat(timers).hasSize(1);
   }
 

@@ -138,7 +138,7 @@ final class CompactionWorkload implements TortureWorkload {
   public void finish() throws InterruptedException {
     boolean clean =
         Waits.until(
-            Torture.RECOVERY_TIMEOUT,
+            TestCluster.RECOVERY_TIMEOUT,
             500,
             () -> {
               Set<String> keys = scan();

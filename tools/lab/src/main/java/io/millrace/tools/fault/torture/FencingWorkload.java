@@ -94,7 +94,7 @@ final class FencingWorkload implements TortureWorkload {
   public void finish() throws InterruptedException {
     boolean exercised =
         Waits.until(
-            Torture.RECOVERY_TIMEOUT,
+            TestCluster.RECOVERY_TIMEOUT,
             () -> {
               step();
               return committed >= context.checker().highWatermark(PARTITION);

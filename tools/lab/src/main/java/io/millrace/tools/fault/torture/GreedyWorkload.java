@@ -344,12 +344,12 @@ final class GreedyWorkload implements TortureWorkload {
   }
 
   private static <T> T await(CompletableFuture<T> call) throws InterruptedException {
-    return Calls.await(call, Torture.RECOVERY_TIMEOUT);
+    return Calls.await(call, TestCluster.RECOVERY_TIMEOUT);
   }
 
   @Override
   public void finish() throws InterruptedException {
-    boolean removed = Waits.until(Torture.RECOVERY_TIMEOUT, 200, this::removeFlood);
+    boolean removed = Waits.until(TestCluster.RECOVERY_TIMEOUT, 200, this::removeFlood);
     context.checker().check(removed, Violation.UNAVAILABLE, "the flood cannot be removed");
     await(admin.deleteTopic(TOPIC));
   }

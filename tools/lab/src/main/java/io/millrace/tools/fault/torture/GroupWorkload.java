@@ -128,7 +128,7 @@ final class GroupWorkload implements TortureWorkload {
   public void finish() throws InterruptedException {
     boolean drained =
         Waits.until(
-            Torture.RECOVERY_TIMEOUT,
+            TestCluster.RECOVERY_TIMEOUT,
             () -> {
               consume();
               return RecordWorkload.PARTITIONS.stream().allMatch(checker::isFullyProcessed);

@@ -92,7 +92,7 @@ final class GrowthWorkload implements TortureWorkload {
   @Override
   public void finish() throws InterruptedException {
     context.history().retry("grow", target, this::grow);
-    sender.finish(Torture.RECOVERY_TIMEOUT, () -> false);
+    sender.finish(TestCluster.RECOVERY_TIMEOUT, () -> false);
     List<TopicPartition> partitions =
         IntStream.range(0, target).mapToObj(number -> new TopicPartition(TOPIC, number)).toList();
     var ends =
@@ -108,7 +108,7 @@ final class GrowthWorkload implements TortureWorkload {
           return partitions.stream()
               .allMatch(each -> verifier.nextOffset(each.partition()) >= ends.get(each).offset());
         };
-    if (Waits.until(Torture.RECOVERY_TIMEOUT, drained)) {
+    if (Waits.until(TestCluster.RECOVERY_TIMEOUT, drained)) {
       IntStream.range(0, MAX_PARTITIONS).forEach(verifier::readToEnd);
     }
     LoadVerifier.Counts counts = verifier.counts();

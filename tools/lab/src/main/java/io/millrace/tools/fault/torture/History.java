@@ -18,6 +18,9 @@ import java.util.function.Supplier;
 /** The operations and faults of a run. Times are seconds since its start. Thread-safe. */
 public final class History {
 
+  /** The operation whose latency the report draws. */
+  static final String PRODUCE = "produce";
+
   /** How an operation ended. {@code FAIL} promises that it had no effect. */
   public enum Status {
     OK,
@@ -62,7 +65,7 @@ public final class History {
       throws InterruptedException {
     long invoked = nanoClock.getAsLong();
     try {
-      T value = Calls.await(operation.get(), Torture.RECOVERY_TIMEOUT);
+      T value = Calls.await(operation.get(), TestCluster.RECOVERY_TIMEOUT);
       return new Result<>(completed(name, arguments + " -> " + value, invoked, null), value);
     } catch (MillraceException e) {
       return new Result<>(completed(name, arguments.toString(), invoked, e), null);
@@ -74,7 +77,7 @@ public final class History {
       throws InterruptedException {
     var result = new AtomicReference<Result<T>>();
     Waits.until(
-        Torture.RECOVERY_TIMEOUT,
+        TestCluster.RECOVERY_TIMEOUT,
         200,
         () -> {
           result.set(call(name, arguments, operation));

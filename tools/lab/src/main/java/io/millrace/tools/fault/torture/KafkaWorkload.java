@@ -206,9 +206,9 @@ final class KafkaWorkload implements TortureWorkload {
   @Override
   public void finish() throws InterruptedException {
     stopped = true;
-    Calls.await(sender, Torture.RECOVERY_TIMEOUT);
+    Calls.await(sender, TestCluster.RECOVERY_TIMEOUT);
     reader.start(checker::observed);
-    reader.finish(Torture.RECOVERY_TIMEOUT, () -> false);
+    reader.finish(TestCluster.RECOVERY_TIMEOUT, () -> false);
     checker.include(verifier);
     LoadVerifier.Counts counts = verifier.counts();
     checker.check(
@@ -218,7 +218,7 @@ final class KafkaWorkload implements TortureWorkload {
         counts.verdict());
     boolean drained =
         Waits.until(
-            Torture.RECOVERY_TIMEOUT,
+            TestCluster.RECOVERY_TIMEOUT,
             () -> {
               step();
               return IntStream.range(0, PARTITIONS)

@@ -53,7 +53,7 @@ record NativeRequests(MillraceClient client, List<String> addresses, UUID topicI
     ClusterOperations.of(client.admin())
         .connections()
         .send(address, 0, api, request, payload, GreedyWorkload.TIMEOUT.toMillis(), handler);
-    inspect(Calls.await(result, Torture.RECOVERY_TIMEOUT), shape);
+    inspect(Calls.await(result, TestCluster.RECOVERY_TIMEOUT), shape);
   }
 
   private static Message.Builder builderOf(Parser<? extends Message> parser) {

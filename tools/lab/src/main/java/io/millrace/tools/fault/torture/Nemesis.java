@@ -144,7 +144,9 @@ final class Nemesis {
     requested.keySet().removeAll(down);
     for (int broker : requested.keySet()) {
       if (!Waits.until(
-          Torture.RECOVERY_TIMEOUT, 200, () -> send(broker, NetworkFaultsRequest.newBuilder()))) {
+          TestCluster.RECOVERY_TIMEOUT,
+          200,
+          () -> send(broker, NetworkFaultsRequest.newBuilder()))) {
         throw new CommandException("broker %d does not respond", broker);
       }
     }

@@ -73,12 +73,13 @@ record ProcessCluster(ClusterHome home, LocalCluster local, Progress progress, b
 
   @Override
   public void start(List<Integer> brokers) throws IOException, InterruptedException {
-    local.startProcesses(brokers, local.file().javaOptions(), Torture.RECOVERY_TIMEOUT, progress);
+    local.startProcesses(
+        brokers, local.file().javaOptions(), TestCluster.RECOVERY_TIMEOUT, progress);
   }
 
   @Override
   public void stop(int broker) throws IOException, InterruptedException {
-    local.broker(broker).stop(Torture.RECOVERY_TIMEOUT);
+    local.broker(broker).stop(TestCluster.RECOVERY_TIMEOUT);
   }
 
   @Override

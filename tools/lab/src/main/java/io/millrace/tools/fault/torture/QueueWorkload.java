@@ -152,7 +152,7 @@ final class QueueWorkload implements TortureWorkload {
 
   @Override
   public void finish() throws InterruptedException {
-    producer.close(Torture.RECOVERY_TIMEOUT);
+    producer.close(TestCluster.RECOVERY_TIMEOUT);
     List<Long> ends = new ArrayList<>();
     for (TopicPartition partition : PARTITIONS) {
       long known = context.checker().highWatermark(partition);
@@ -166,7 +166,7 @@ final class QueueWorkload implements TortureWorkload {
       drained.put(queue, drain(queue.name()));
     }
     for (ShareWorker worker : shareWorkers) {
-      Calls.await(worker.stop(), Torture.RECOVERY_TIMEOUT);
+      Calls.await(worker.stop(), TestCluster.RECOVERY_TIMEOUT);
     }
     for (var entry : checkers.entrySet()) {
       QueueSpec queue = entry.getKey();
@@ -205,7 +205,7 @@ final class QueueWorkload implements TortureWorkload {
       if (unfinished == 0) {
         return state.counts();
       }
-      if (sinceProgress.hasElapsed(Torture.RECOVERY_TIMEOUT)) {
+      if (sinceProgress.hasElapsed(TestCluster.RECOVERY_TIMEOUT)) {
         throw new CommandException(
             "queue %s is stuck: %s %s", queue, state.partitions(), state.errors());
       }
@@ -222,7 +222,7 @@ final class QueueWorkload implements TortureWorkload {
             Map.of(partition, highWatermark(partition)),
             DataLossPolicy.FAIL)) {
       ConsumerRecord<byte[], byte[]> letter;
-      while ((letter = scanner.next(Torture.RECOVERY_TIMEOUT)) != null) {
+      while ((letter = scanner.next(TestCluster.RECOVERY_TIMEOUT)) != null) {
         FailureHeaders failure = FailureHeaders.of(letter);
         var id = new QueueChecker.RecordId(failure.originPartition(), failure.originOffset());
         context.checker().observed(PARTITIONS.get(id.partition()), id.offset(), letter.value());

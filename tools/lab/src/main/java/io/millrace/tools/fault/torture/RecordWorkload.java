@@ -30,7 +30,6 @@ import java.util.stream.IntStream;
 final class RecordWorkload implements TortureWorkload, Workload.AckListener {
 
   static final String TOPIC = "torture";
-  static final String OPERATION = "produce";
   static final List<TopicPartition> PARTITIONS =
       IntStream.range(0, 5).mapToObj(partition -> new TopicPartition(TOPIC, partition)).toList();
 
@@ -83,12 +82,14 @@ final class RecordWorkload implements TortureWorkload, Workload.AckListener {
   public void onAck(RecordMetadata ack, long sentNanos, long ackNanos) {
     TopicPartition partition = PARTITIONS.get(ack.partition());
     checker.acked(partition, ack.offset());
-    context.history().completed(OPERATION, partition + " -> " + ack.offset(), sentNanos, null);
+    context
+        .history()
+        .completed(History.PRODUCE, partition + " -> " + ack.offset(), sentNanos, null);
   }
 
   @Override
   public void onFailure(Throwable error, long sentNanos) {
-    context.history().completed(OPERATION, TOPIC, sentNanos, error);
+    context.history().completed(History.PRODUCE, TOPIC, sentNanos, error);
   }
 
   /** Ends the run early after a violation. The traffic itself runs in the background. */
@@ -103,10 +104,10 @@ final class RecordWorkload implements TortureWorkload, Workload.AckListener {
   @Override
   public void finish() throws InterruptedException {
     for (Load load : loads) {
-      load.sender().finish(Torture.RECOVERY_TIMEOUT, () -> false);
+      load.sender().finish(TestCluster.RECOVERY_TIMEOUT, () -> false);
     }
     for (Load load : loads) {
-      load.reader().finish(Torture.RECOVERY_TIMEOUT, () -> false);
+      load.reader().finish(TestCluster.RECOVERY_TIMEOUT, () -> false);
       LoadVerifier.Counts counts = load.verifier().counts();
       checker.check(
           counts.isVerified() || !counts.violations().isEmpty(),
@@ -129,7 +130,7 @@ final class RecordWorkload implements TortureWorkload, Workload.AckListener {
               Map.of(partition, ends.get(partition).offset()),
               DataLossPolicy.FAIL)) {
         ConsumerRecord<byte[], byte[]> record;
-        while ((record = scanner.next(Torture.RECOVERY_TIMEOUT)) != null) {
+        while ((record = scanner.next(TestCluster.RECOVERY_TIMEOUT)) != null) {
           checker.observed(record);
           next++;
         }

@@ -86,8 +86,7 @@ public final class Report {
         operations.stream()
             .collect(
                 Collectors.groupingBy(History.Operation::name, TreeMap::new, Collectors.toList()));
-    String chart =
-        Timeline.svg(seconds, byName.getOrDefault(RecordWorkload.OPERATION, List.of()), faults);
+    String chart = Timeline.svg(seconds, byName.getOrDefault(History.PRODUCE, List.of()), faults);
     String rows = byName.values().stream().map(Report::row).collect(Collectors.joining());
     String color = violations.isEmpty() ? "green" : "firebrick";
     Files.writeString(

@@ -124,7 +124,7 @@ final class RetentionWorkload implements TortureWorkload {
     long end = checker.highWatermark(PARTITION);
     boolean done =
         Waits.until(
-            Torture.RECOVERY_TIMEOUT,
+            TestCluster.RECOVERY_TIMEOUT,
             () -> {
               read();
               return position >= end && end - logStartOffset() <= 2 * RETAINED_RECORDS;

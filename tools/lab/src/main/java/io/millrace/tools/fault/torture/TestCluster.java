@@ -4,6 +4,7 @@ import io.millrace.broker.io.Disk;
 import io.millrace.tools.cli.CommandException;
 import java.io.IOException;
 import java.nio.file.Path;
+import java.time.Duration;
 import java.util.List;
 import java.util.Map;
 
@@ -12,6 +13,9 @@ import java.util.Map;
  * restarts. A method throws {@link CommandException} if a broker has halted or fails to start.
  */
 public interface TestCluster {
+
+  /** The liveness bound: the time that the cluster has to recover once all faults have ended. */
+  Duration RECOVERY_TIMEOUT = Duration.ofSeconds(90);
 
   /** Settings for all brokers. Without a cache, the queue index notices damage to its files. */
   Map<String, String> SETTINGS = Map.of("queue.index.memory.bytes", "1KiB");

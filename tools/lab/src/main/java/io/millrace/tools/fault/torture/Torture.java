@@ -30,9 +30,6 @@ import org.apache.kafka.clients.consumer.GroupProtocol;
 /** One run of all workloads under a fault schedule. It ends early at the first violation. */
 public final class Torture {
 
-  /** The liveness bound: the time that the cluster has to recover once all faults have ended. */
-  static final Duration RECOVERY_TIMEOUT = Duration.ofSeconds(90);
-
   private static final Duration REQUEST_TIMEOUT = Duration.ofSeconds(5);
 
   /**
@@ -192,7 +189,7 @@ public final class Torture {
     recover();
     stopped.countDown();
     for (Future<Void> thread : threads) {
-      Calls.await(thread, RECOVERY_TIMEOUT);
+      Calls.await(thread, TestCluster.RECOVERY_TIMEOUT);
     }
     for (TortureWorkload workload : workloads) {
       if (checker.violations().isEmpty()) {
@@ -287,14 +284,14 @@ public final class Torture {
    * Waits until the cluster is healthy and also passes a check.
    *
    * @param event what has just happened, for the error message
-   * @throws CommandException if that takes longer than {@link #RECOVERY_TIMEOUT}
+   * @throws CommandException if that takes longer than {@link TestCluster#RECOVERY_TIMEOUT}
    */
   private void awaitHealthy(String event, Check check) throws IOException, InterruptedException {
     var elapsed = Stopwatch.start();
     var problems = new ArrayList<String>();
     boolean healthy =
         Waits.until(
-            RECOVERY_TIMEOUT,
+            TestCluster.RECOVERY_TIMEOUT,
             200,
             () -> {
               requireAlive();
@@ -317,7 +314,8 @@ public final class Torture {
     try {
       var verifier = new ReplicaVerifier(client.admin(), topic, REQUEST_TIMEOUT, problems::add);
       for (var partition :
-          Calls.await(client.admin().describeTopic(topic), RECOVERY_TIMEOUT).partitions()) {
+          Calls.await(client.admin().describeTopic(topic), TestCluster.RECOVERY_TIMEOUT)
+              .partitions()) {
         ReplicaVerifier.Verdict verdict = verifier.verify(partition);
         String problem = topic + "-" + partition.partition() + ": " + verdict.problem();
         if (verdict.hasDiverged()) {

@@ -162,7 +162,7 @@ public final class TortureCommand extends Subcommand {
     String host = proxied ? ClientProxy.BROKER_HOST : null;
     var settings =
         new LocalCluster.Settings(brokers, basePort, host, "256m", true, setup.secure(), null);
-    context.onSignal(() -> signalled = true, Torture.RECOVERY_TIMEOUT.multipliedBy(5));
+    context.onSignal(() -> signalled = true, TestCluster.RECOVERY_TIMEOUT.multipliedBy(5));
     try (var cluster =
         new ProcessCluster(home, LocalCluster.openOrCreate(home, settings), progress, kafka)) {
       LocalCluster local = cluster.local();
@@ -173,7 +173,7 @@ public final class TortureCommand extends Subcommand {
             "kafka.forwarded.listen", broker -> ClientProxy.forwarded(broker.kafkaAddress()));
       }
       // The brokers restart too often to benefit from the optimizing compiler.
-      local.up(List.of("-XX:TieredStopAtLevel=1"), Torture.RECOVERY_TIMEOUT, progress);
+      local.up(List.of("-XX:TieredStopAtLevel=1"), TestCluster.RECOVERY_TIMEOUT, progress);
       Stream<Step> schedule =
           Step.random(seed, faults)
               .takeWhile(step -> hasTimeLeft())

@@ -32,7 +32,8 @@ interface TortureWorkload {
     /** Creates a topic with the run's fsync policy. */
     TopicDescription createTopic(TopicSpec.Builder builder) throws InterruptedException {
       TopicSpec spec = builder.fsync(fsync).build();
-      return Topics.ensure(client.admin(), spec.name(), count -> spec, Torture.RECOVERY_TIMEOUT);
+      return Topics.ensure(
+          client.admin(), spec.name(), count -> spec, TestCluster.RECOVERY_TIMEOUT);
     }
   }
 

@@ -144,10 +144,10 @@ final class TransactionWorkload implements TortureWorkload {
     // No client helps here, so only the timeout can end this and any other open transaction.
     writers.get(0).abandonDuring(this::awaitStableEnds);
     for (TransactionWorker writer : writers) {
-      boolean committed = Waits.until(Torture.RECOVERY_TIMEOUT, writer::write);
+      boolean committed = Waits.until(TestCluster.RECOVERY_TIMEOUT, writer::write);
       context.checker().check(committed, Violation.UNAVAILABLE, "a writer cannot commit any more");
     }
-    Waits.until(Torture.RECOVERY_TIMEOUT, () -> hasFailed() || catchUp());
+    Waits.until(TestCluster.RECOVERY_TIMEOUT, () -> hasFailed() || catchUp());
     if (!hasFailed()) {
       checker.verify(context.checker());
       checker.verifyProgress(names, minimumCommits);
@@ -164,7 +164,7 @@ final class TransactionWorkload implements TortureWorkload {
     Map<TopicPartition, Long> ends = awaitStableEnds();
     try (var scanner = new RecordScanner(context.client(), positions, ends, DataLossPolicy.FAIL)) {
       ConsumerRecord<byte[], byte[]> record;
-      while ((record = scanner.next(Torture.RECOVERY_TIMEOUT)) != null) {
+      while ((record = scanner.next(TestCluster.RECOVERY_TIMEOUT)) != null) {
         checker.read(TransactionChecker.FINAL_READER, NativeTransactionClient.itemOf(record));
       }
     }
@@ -180,7 +180,7 @@ final class TransactionWorkload implements TortureWorkload {
     Map<TopicPartition, Long> highWatermarks = highWatermarks();
     var ends = new HashMap<TopicPartition, Long>();
     Waits.until(
-        Torture.RECOVERY_TIMEOUT,
+        TestCluster.RECOVERY_TIMEOUT,
         200,
         () -> {
           context

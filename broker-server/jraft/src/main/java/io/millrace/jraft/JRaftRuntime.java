@@ -1,4 +1,4 @@
-package io.millrace.broker.raft;
+package io.millrace.jraft;
 
 import com.alipay.sofa.jraft.NodeManager;
 import com.alipay.sofa.jraft.util.Endpoint;
@@ -33,7 +33,7 @@ public final class JRaftRuntime {
   public static void ensureStarted() {}
 
   /** Registers a symbolic endpoint. JRaft does not start a node whose endpoint is unknown. */
-  static void registerEndpoint(Endpoint endpoint) {
+  public static void registerEndpoint(Endpoint endpoint) {
     NodeManager.getInstance().addAddress(endpoint);
   }
 }

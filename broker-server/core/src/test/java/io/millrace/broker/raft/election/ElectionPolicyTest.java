@@ -1,0 +1,232 @@
+package io.millrace.broker.raft.election;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import io.millrace.broker.raft.election.ElectionPolicy.State;
+import java.util.ArrayList;
+import java.util.HashSet;
+import java.util.List;
+import java.util.Set;
+import java.util.TreeMap;
+import org.junit.jupiter.api.Test;
+
+/** At first, the replica is on broker 1, follows broker 2, and all brokers have long been up. */
+class ElectionPolicyTest {
+
+  private static final int PREFERRED = 2;
+
+  private final FakeReplica replica = new FakeReplica("orders-0", 1);
+  private final ElectionPolicy policy = replica.policy;
+
+  @Test
+  void followerWaitsLongWhileItsLeadersBrokerIsUp() {
+    assertState(State.FOLLOWING, 10_000);
+    replica.idle = true;
+    assertState(State.QUIESCENT, 14_000);
+  }
+
+  @Test
+  void failureOfTheLeadersBrokerStartsAFastElectionEvenInAnIdleGroup() {
+    replica.idle = true;
+    leaderFails();
+    assertState(State.FAST_ELECTION, 60);
+
+    replica.leader = 3;
+    policy.tick(100);
+    assertState(State.QUIESCENT, 14_000);
+    assertThat(replica.timers).endsWith(2000);
+  }
+
+  @Test
+  void fastElectionResumesIfALateCandidateDeposesTheWinner() {
+    leaderFails();
+    replica.leader = 3;
+    policy.tick(100);
+    replica.leader = 0;
+    policy.tick(200);
+
+    assertState(State.FAST_ELECTION, 60);
+    assertThat(replica.timers).containsExactly(60, 2000, 60);
+  }
+
+  @Test
+  void transferSoonAfterAFastElectionGetsTheNormalTimeout() {
+    leaderFails();
+    replica.leader = 1;
+    policy.tick(100);
+
+    replica.leader = 0; // The node reads the timeout as the transfer begins.
+    assertState(State.NORMAL_ELECTION, 2000);
+  }
+
+  @Test
+  void fastElectionBacksOffAndEndsWithoutAMajority() {
+    leaderFails();
+    for (int now = 100; now <= 8000; now += 100) {
+      assertThat(policy.tick(now)).isTrue();
+    }
+
+    assertThat(policy.tick(8100)).isFalse();
+    assertState(State.NORMAL_ELECTION, 2000);
+    assertThat(replica.timers).containsExactly(60, 400, 800, 1600, 2000);
+  }
+
+  @Test
+  void timeoutGrowsOnlyWithTheUptimeOfABrokerThatHasReturned() {
+    replica.idle = true;
+    leaderFails();
+    replica.upMillis[2] = 0;
+    policy.brokerReturned(2, 50);
+    assertState(State.FOLLOWING, 2000);
+
+    replica.upMillis[2] = 5000;
+    assertState(State.FOLLOWING, 5000);
+  }
+
+  @Test
+  void onlyTheLeadersOwnCampaignCountsAsItsResignation() {
+    policy.preVoteRequested(3, 8);
+    policy.preVoteRequested(2, 7); // A delayed request from before its election.
+    assertState(State.FOLLOWING, 10_000);
+
+    policy.preVoteRequested(2, 9);
+    assertState(State.NORMAL_ELECTION, 2000);
+    replica.term = 9;
+    assertState(State.FOLLOWING, 10_000);
+  }
+
+  @Test
+  void leaderWaitsLongOnlyWhileAMajorityIsRunning() {
+    replica.leader = 1;
+    replica.upMillis[2] = -1;
+    assertThat(policy.stepDownTimeoutMillis()).isEqualTo(10_000);
+    policy.followerResponded(3, false);
+    assertThat(policy.stepDownTimeoutMillis()).isEqualTo(1600);
+    policy.followerResponded(3, true);
+    assertThat(policy.stepDownTimeoutMillis()).isEqualTo(10_000);
+  }
+
+  @Test
+  void newReplicaWaitsForThePreferredLeaderUnlessItsDiskIsUnusable() {
+    replica.term = 0;
+    replica.leader = 0;
+    policy.beginFastElection(0, 0, 0);
+    assertState(State.AWAITING_PREFERRED_LEADER, 10_000);
+
+    replica.usableDisks = false;
+    assertState(State.FAST_ELECTION, 300);
+  }
+
+  @Test
+  void preferredLeaderCampaignsFirstInANewPartition() {
+    assertThat(firstCandidates(0, 0)).containsOnly(PREFERRED);
+    assertThat(firstCandidates(1, 0)).containsOnly(PREFERRED);
+  }
+
+  @Test
+  void otherElectionsAreSpreadOverTheSurvivors() {
+    assertThat(firstCandidates(PREFERRED, 0)).containsOnly(1, 3);
+    assertThat(firstCandidates(0, 7)).containsOnly(1, 2, 3);
+  }
+
+  /** Returns the brokers whose timer fires first in any of several partitions. */
+  private static Set<Integer> firstCandidates(int failedBroker, long term) {
+    Set<Integer> first = new HashSet<>();
+    for (int partition = 0; partition < 6; partition++) {
+      var byTimer = new TreeMap<Integer, Integer>();
+      for (int broker = 1; broker <= 3; broker++) {
+        if (broker != failedBroker) {
+          var survivor = new FakeReplica("orders-" + partition, broker);
+          survivor.term = term;
+          survivor.policy.beginFastElection(failedBroker, 0, 0);
+          assertThat(byTimer.put(survivor.timers.get(0), broker)).as("a tie").isNull();
+        }
+      }
+      first.add(byTimer.firstEntry().getValue());
+    }
+    return first;
+  }
+
+  private void leaderFails() {
+    replica.upMillis[2] = -1;
+    policy.beginFastElection(2, 0, 0);
+  }
+
+  private void assertState(State state, int timeoutMillis) {
+    assertThat(policy.state()).isEqualTo(state);
+    assertThat(policy.electionTimeoutMillis()).isEqualTo(timeoutMillis);
+  }
+
+  private static final class FakeReplica implements ElectionPolicy.Node, ElectionPolicy.Brokers {
+    final ElectionPolicy policy;
+    final List<Integer> timers = new ArrayList<>();
+    final long[] upMillis = {-1, 60_000, 60_000, 60_000};
+    final int self;
+    int leader = 2;
+    long term = 7;
+    boolean idle;
+    boolean usableDisks = true;
+
+    FakeReplica(String group, int self) {
+      this.self = self;
+      policy =
+          new ElectionPolicy(
+              new ElectionPolicy.Config(group, self, PREFERRED, 2000, 800), this, this);
+    }
+
+    @Override
+    public boolean isLeader() {
+      return leader == self;
+    }
+
+    @Override
+    public boolean isFollower() {
+      return leader != self;
+    }
+
+    @Override
+    public boolean isVoter() {
+      return true;
+    }
+
+    @Override
+    public long term() {
+      return term;
+    }
+
+    @Override
+    public int leader() {
+      return leader;
+    }
+
+    @Override
+    public List<Integer> voters() {
+      return List.of(1, 2, 3);
+    }
+
+    @Override
+    public boolean hasEmptyLog() {
+      return term == 0;
+    }
+
+    @Override
+    public boolean hasAppliedAll() {
+      return idle;
+    }
+
+    @Override
+    public void restartTimer(int intervalMillis, int jitterMillis) {
+      timers.add(intervalMillis);
+    }
+
+    @Override
+    public long upMillis(int broker) {
+      return upMillis[broker];
+    }
+
+    @Override
+    public boolean hasUsableDisk(int broker) {
+      return usableDisks;
+    }
+  }
+}
