@@ -5,7 +5,7 @@ import com.google.protobuf.Message;
 import com.google.protobuf.TextFormat;
 import io.millrace.broker.api.RequestContext;
 import io.millrace.broker.api.Scope;
-import io.millrace.broker.cluster.metadata.MetadataState;
+import io.millrace.broker.cluster.metadata.state.MetadataState;
 import io.millrace.broker.common.Failure;
 import io.millrace.broker.common.RejectedException;
 import io.millrace.broker.common.Status;

@@ -2,7 +2,7 @@ package io.millrace.auth;
 
 import static java.nio.charset.StandardCharsets.UTF_8;
 
-import io.millrace.broker.state.ProducerOwners;
+import io.millrace.broker.partition.state.ProducerOwners;
 import io.millrace.protocol.batch.BatchHeader;
 import java.util.Collection;
 import java.util.function.Supplier;

@@ -4,7 +4,7 @@ import com.google.protobuf.ByteString;
 import io.millrace.auth.message.AlterUser;
 import io.millrace.broker.common.Failure;
 import io.millrace.broker.credentials.ClusterSecret;
-import io.millrace.broker.state.GroupNames;
+import io.millrace.broker.partition.state.GroupNames;
 import io.millrace.protocol.auth.Scram;
 import io.millrace.protocol.message.AclEntries;
 import io.millrace.protocol.message.AclEntry;

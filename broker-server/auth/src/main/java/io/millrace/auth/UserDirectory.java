@@ -2,7 +2,7 @@ package io.millrace.auth;
 
 import io.millrace.auth.message.AlterUser;
 import io.millrace.broker.cluster.MetadataService;
-import io.millrace.broker.cluster.metadata.MetadataResults;
+import io.millrace.broker.cluster.metadata.state.MetadataResults;
 import io.millrace.broker.common.FatalErrorHandler;
 import io.millrace.broker.common.Scheduler;
 import io.millrace.broker.datadir.DataLayout;

@@ -5,7 +5,7 @@ import io.millrace.auth.message.UsersImage;
 import io.millrace.broker.Restorer;
 import io.millrace.broker.cluster.message.MetadataImage;
 import io.millrace.broker.cluster.metadata.MetadataCommands;
-import io.millrace.broker.cluster.metadata.MetadataState;
+import io.millrace.broker.cluster.metadata.state.MetadataState;
 import java.util.List;
 import java.util.function.BiConsumer;
 import java.util.stream.Stream;

@@ -4,8 +4,8 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import io.millrace.auth.message.AlterUser;
 import io.millrace.auth.message.AlterUser.Origin;
-import io.millrace.broker.cluster.metadata.MetadataState;
-import io.millrace.broker.cluster.metadata.MetadataTransitions;
+import io.millrace.broker.cluster.metadata.state.MetadataState;
+import io.millrace.broker.cluster.metadata.transition.MetadataTransitions;
 import io.millrace.broker.common.EventLog;
 import io.millrace.protocol.message.AclEntries;
 import io.millrace.protocol.message.AclEntry;

@@ -1,14 +1,14 @@
 package io.millrace.auth;
 
-import static io.millrace.broker.state.ProducerTable.PRODUCER_BYTES;
+import static io.millrace.broker.partition.state.ProducerTable.PRODUCER_BYTES;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import io.millrace.broker.limit.Limit;
 import io.millrace.broker.limit.Quota;
-import io.millrace.broker.state.BatchId;
-import io.millrace.broker.state.Decision;
-import io.millrace.broker.state.ProducerMemory;
-import io.millrace.broker.state.ProducerTable;
+import io.millrace.broker.partition.state.BatchId;
+import io.millrace.broker.partition.state.Decision;
+import io.millrace.broker.partition.state.ProducerMemory;
+import io.millrace.broker.partition.state.ProducerTable;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Random;

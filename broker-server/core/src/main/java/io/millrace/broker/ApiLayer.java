@@ -23,7 +23,7 @@ import io.millrace.broker.api.Routes;
 import io.millrace.broker.api.Scope;
 import io.millrace.broker.cluster.MetadataService;
 import io.millrace.broker.cluster.ProducerIds;
-import io.millrace.broker.cluster.metadata.MetadataState;
+import io.millrace.broker.cluster.metadata.state.MetadataState;
 import io.millrace.broker.common.ByteBudget;
 import io.millrace.broker.common.ControlLoop;
 import io.millrace.broker.common.Platform;

@@ -11,7 +11,7 @@ import io.millrace.broker.monitor.GroupMetrics;
 import io.millrace.broker.monitor.Readiness;
 import io.millrace.broker.monitor.ReplicationMetrics;
 import io.millrace.broker.monitor.Sampler;
-import io.millrace.broker.partition.PartitionMetrics;
+import io.millrace.broker.partition.common.PartitionMetrics;
 import io.millrace.broker.replica.repair.Scrubber;
 import java.util.function.BooleanSupplier;
 import java.util.function.LongSupplier;

@@ -7,6 +7,9 @@ import io.millrace.broker.common.EventLog;
 import io.millrace.broker.config.ConfigKey;
 import io.millrace.protocol.batch.ControlType;
 import io.millrace.protocol.message.QueueInfo;
+import io.millrace.queue.engine.PartitionQueues;
+import io.millrace.queue.engine.QueueService;
+import io.millrace.queue.state.Queues;
 import java.util.List;
 import java.util.Optional;
 

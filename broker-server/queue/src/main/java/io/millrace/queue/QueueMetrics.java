@@ -10,6 +10,7 @@ import io.millrace.broker.common.Meters;
 import io.millrace.broker.monitor.SampledMetric;
 import io.millrace.broker.monitor.Sampler;
 import io.millrace.protocol.message.QueuePartitionStats;
+import io.millrace.queue.engine.QueueService;
 
 /** Samples the queues in the partitions that this broker leads. */
 public final class QueueMetrics {

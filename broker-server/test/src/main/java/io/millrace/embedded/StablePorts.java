@@ -5,7 +5,7 @@ import io.millrace.broker.config.BrokerConfig;
 import io.millrace.broker.config.ConfigKey;
 import io.millrace.broker.config.HostPort;
 import io.millrace.http.HttpListener;
-import io.millrace.kafka.KafkaSettings;
+import io.millrace.kafka.config.KafkaSettings;
 import java.io.IOException;
 import java.net.InetSocketAddress;
 import java.net.Socket;

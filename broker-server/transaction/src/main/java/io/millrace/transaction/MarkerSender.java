@@ -1,6 +1,6 @@
 package io.millrace.transaction;
 
-import io.millrace.broker.cluster.metadata.PartitionKey;
+import io.millrace.broker.cluster.metadata.state.PartitionKey;
 import io.millrace.broker.common.FatalErrorHandler;
 import io.millrace.protocol.message.TransactionMarker;
 import io.millrace.transaction.message.TransactionState;

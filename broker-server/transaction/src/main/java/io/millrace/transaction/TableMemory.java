@@ -2,7 +2,7 @@ package io.millrace.transaction;
 
 import io.millrace.broker.limit.LimitExceededException;
 import io.millrace.broker.limit.Quota;
-import io.millrace.broker.state.message.GroupCommand;
+import io.millrace.broker.partition.message.GroupCommand;
 import io.millrace.transaction.message.Begin;
 import io.millrace.transaction.message.StagedCommit;
 import java.util.HashMap;

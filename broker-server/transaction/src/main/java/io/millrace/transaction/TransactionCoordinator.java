@@ -17,12 +17,12 @@ import static io.millrace.protocol.message.TransactionPhase.TRANSACTION_OPEN;
 import static java.util.concurrent.CompletableFuture.completedFuture;
 import static java.util.concurrent.CompletableFuture.failedFuture;
 
-import io.millrace.broker.cluster.metadata.PartitionKey;
+import io.millrace.broker.cluster.metadata.state.PartitionKey;
 import io.millrace.broker.common.Failure;
 import io.millrace.broker.common.FatalErrorHandler;
 import io.millrace.broker.common.Status;
 import io.millrace.broker.limit.Quota;
-import io.millrace.broker.state.GroupNames;
+import io.millrace.broker.partition.state.GroupNames;
 import io.millrace.common.ErrorCode;
 import io.millrace.common.MillraceException;
 import io.millrace.protocol.message.TransactionMarker;

@@ -9,7 +9,7 @@ import com.google.protobuf.ByteString;
 import com.google.protobuf.InvalidProtocolBufferException;
 import com.google.protobuf.Parser;
 import io.millrace.broker.cluster.metadata.MetadataSidecar;
-import io.millrace.broker.cluster.metadata.PartitionKey;
+import io.millrace.broker.cluster.metadata.state.PartitionKey;
 import io.millrace.broker.common.Uuids;
 import io.millrace.broker.limit.Quota;
 import io.millrace.protocol.message.TransactionMarker;

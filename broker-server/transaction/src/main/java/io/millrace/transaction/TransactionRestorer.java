@@ -4,7 +4,7 @@ import com.google.protobuf.InvalidProtocolBufferException;
 import io.millrace.broker.Restorer;
 import io.millrace.broker.cluster.message.MetadataImage;
 import io.millrace.broker.limit.Limit;
-import io.millrace.broker.state.message.PartitionImage;
+import io.millrace.broker.partition.message.PartitionImage;
 import io.millrace.protocol.batch.ControlBatch;
 import io.millrace.protocol.batch.ControlType;
 import io.millrace.protocol.message.TransactionPhase;

@@ -2,9 +2,9 @@ package io.millrace.transaction;
 
 import io.millrace.broker.limit.Quota;
 import io.millrace.broker.log.AbortedOffsets;
-import io.millrace.broker.state.GroupOffsets;
-import io.millrace.broker.state.GroupOutcome;
-import io.millrace.broker.state.message.GroupCommand;
+import io.millrace.broker.partition.message.GroupCommand;
+import io.millrace.broker.partition.state.GroupOffsets;
+import io.millrace.broker.partition.state.GroupOutcome;
 import io.millrace.common.ErrorCode;
 import io.millrace.protocol.message.TransactionMarker;
 import io.millrace.protocol.message.TransactionRef;

@@ -2,7 +2,7 @@ package io.millrace.transaction;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import io.millrace.broker.cluster.metadata.PartitionKey;
+import io.millrace.broker.cluster.metadata.state.PartitionKey;
 import io.millrace.broker.limit.Quota;
 import io.millrace.protocol.message.TransactionMarker;
 import io.millrace.protocol.message.TransactionPhase;

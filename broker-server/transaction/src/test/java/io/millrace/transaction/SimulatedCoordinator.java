@@ -1,6 +1,6 @@
 package io.millrace.transaction;
 
-import io.millrace.broker.cluster.metadata.PartitionKey;
+import io.millrace.broker.cluster.metadata.state.PartitionKey;
 import io.millrace.broker.limit.Quota;
 import io.millrace.common.ErrorCode;
 import io.millrace.common.MillraceException;

@@ -3,11 +3,11 @@ package io.millrace.transaction;
 import static java.util.concurrent.CompletableFuture.completedFuture;
 import static java.util.concurrent.CompletableFuture.failedFuture;
 
-import io.millrace.broker.cluster.metadata.PartitionKey;
+import io.millrace.broker.cluster.metadata.state.PartitionKey;
 import io.millrace.broker.limit.Quota;
-import io.millrace.broker.state.GroupOffsets;
-import io.millrace.broker.state.GroupOutcome;
-import io.millrace.broker.state.message.GroupCommand;
+import io.millrace.broker.partition.message.GroupCommand;
+import io.millrace.broker.partition.state.GroupOffsets;
+import io.millrace.broker.partition.state.GroupOutcome;
 import io.millrace.common.ErrorCode;
 import io.millrace.common.MillraceException;
 import io.millrace.protocol.message.TransactionMarker;

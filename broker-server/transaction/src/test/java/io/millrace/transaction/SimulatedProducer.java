@@ -3,7 +3,7 @@ package io.millrace.transaction;
 import static java.util.concurrent.CompletableFuture.completedFuture;
 import static java.util.concurrent.CompletableFuture.failedFuture;
 
-import io.millrace.broker.cluster.metadata.PartitionKey;
+import io.millrace.broker.cluster.metadata.state.PartitionKey;
 import io.millrace.common.ErrorCode;
 import io.millrace.common.MillraceException;
 import io.millrace.protocol.message.TransactionRef;

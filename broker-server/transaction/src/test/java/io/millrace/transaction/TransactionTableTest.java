@@ -4,10 +4,10 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import io.millrace.broker.limit.Limit;
 import io.millrace.broker.limit.Quota;
-import io.millrace.broker.state.GroupOffsets;
-import io.millrace.broker.state.GroupOutcome;
-import io.millrace.broker.state.message.ClaimCommand;
-import io.millrace.broker.state.message.GroupCommand;
+import io.millrace.broker.partition.message.ClaimCommand;
+import io.millrace.broker.partition.message.GroupCommand;
+import io.millrace.broker.partition.state.GroupOffsets;
+import io.millrace.broker.partition.state.GroupOutcome;
 import io.millrace.common.ErrorCode;
 import io.millrace.protocol.message.TransactionMarker;
 import io.millrace.transaction.message.TableEntry;

@@ -9,7 +9,7 @@ import io.millrace.broker.config.HostPort;
 import io.millrace.broker.credentials.ClusterSecretFile;
 import io.millrace.broker.io.LocalDisk;
 import io.millrace.broker.net.RawClient;
-import io.millrace.broker.replica.BrokerStorage;
+import io.millrace.broker.replica.lifecycle.BrokerStorage;
 import io.millrace.protocol.frame.ApiKind;
 import io.millrace.protocol.frame.Frames;
 import io.millrace.protocol.message.ProduceRequest;

@@ -23,7 +23,7 @@ import io.millrace.protocol.frame.ApiKind;
 import io.millrace.protocol.message.ProduceRequest;
 import io.millrace.protocol.message.ProduceResponse;
 import io.millrace.tools.cli.Threads;
-import io.millrace.tools.fault.torture.ExtremeBatch;
+import io.millrace.tools.fault.torture.workload.ExtremeBatch;
 import java.io.IOException;
 import java.net.InetSocketAddress;
 import java.net.URI;

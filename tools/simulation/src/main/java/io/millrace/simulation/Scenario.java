@@ -1,8 +1,8 @@
 package io.millrace.simulation;
 
 import io.millrace.broker.common.Mark;
-import io.millrace.tools.fault.torture.Fault;
-import io.millrace.tools.fault.torture.Step;
+import io.millrace.tools.fault.torture.cluster.Fault;
+import io.millrace.tools.fault.torture.cluster.Step;
 import java.util.ArrayList;
 import java.util.Collection;
 import java.util.Collections;

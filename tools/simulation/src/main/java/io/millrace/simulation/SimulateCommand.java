@@ -7,7 +7,7 @@ import io.millrace.tools.cli.Progress;
 import io.millrace.tools.cli.Stopwatch;
 import io.millrace.tools.cli.Subcommand;
 import io.millrace.tools.cli.UsageException;
-import io.millrace.tools.fault.torture.Report;
+import io.millrace.tools.fault.torture.report.Report;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;

@@ -1,7 +1,7 @@
 package io.millrace.simulation;
 
 import io.millrace.broker.common.Mark;
-import io.millrace.tools.fault.torture.Report;
+import io.millrace.tools.fault.torture.report.Report;
 import java.util.Map;
 import java.util.Set;
 

@@ -1,7 +1,7 @@
 package io.millrace.simulation;
 
 import io.millrace.broker.common.Mark;
-import io.millrace.tools.fault.torture.Step;
+import io.millrace.tools.fault.torture.cluster.Step;
 import net.jqwik.api.Arbitraries;
 import net.jqwik.api.Arbitrary;
 import net.jqwik.api.Combinators;

@@ -3,9 +3,9 @@ package io.millrace.broker.admin;
 import static java.util.Objects.requireNonNull;
 
 import com.alipay.sofa.jraft.entity.PeerId;
-import io.millrace.broker.cluster.metadata.PartitionEntry;
-import io.millrace.broker.cluster.metadata.RaftMember;
-import io.millrace.broker.cluster.metadata.ReplicaEntry;
+import io.millrace.broker.cluster.metadata.state.PartitionEntry;
+import io.millrace.broker.cluster.metadata.state.RaftMember;
+import io.millrace.broker.cluster.metadata.state.ReplicaEntry;
 import io.millrace.broker.raft.transport.PeerIds;
 import io.millrace.protocol.message.EntryRange;
 import io.millrace.protocol.message.ReplicaStateResponse;

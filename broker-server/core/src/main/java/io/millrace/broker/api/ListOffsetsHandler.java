@@ -2,9 +2,9 @@ package io.millrace.broker.api;
 
 import io.millrace.broker.common.Failure;
 import io.millrace.broker.common.Futures;
-import io.millrace.broker.partition.OffsetLookup;
 import io.millrace.broker.partition.Partition;
 import io.millrace.broker.partition.PartitionLookup;
+import io.millrace.broker.partition.read.OffsetLookup;
 import io.millrace.protocol.message.ListOffsetsPartition;
 import io.millrace.protocol.message.ListOffsetsRequest;
 import io.millrace.protocol.message.ListOffsetsResponse;

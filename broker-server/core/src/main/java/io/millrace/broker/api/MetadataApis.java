@@ -2,8 +2,8 @@ package io.millrace.broker.api;
 
 import io.millrace.broker.cluster.MetadataService;
 import io.millrace.broker.cluster.ProducerIds;
-import io.millrace.broker.cluster.metadata.BrokerEntry;
-import io.millrace.broker.cluster.metadata.ClientAddresses;
+import io.millrace.broker.cluster.metadata.state.BrokerEntry;
+import io.millrace.broker.cluster.metadata.state.ClientAddresses;
 import io.millrace.broker.common.RejectedException;
 import io.millrace.broker.config.HostPort;
 import io.millrace.broker.io.DiskSpace;

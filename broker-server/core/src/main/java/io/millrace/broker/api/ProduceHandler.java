@@ -1,9 +1,9 @@
 package io.millrace.broker.api;
 
-import io.millrace.broker.partition.AppendOptions;
-import io.millrace.broker.partition.AppendResult;
 import io.millrace.broker.partition.Partition;
 import io.millrace.broker.partition.PartitionLookup;
+import io.millrace.broker.partition.append.AppendOptions;
+import io.millrace.broker.partition.append.AppendResult;
 import io.millrace.common.ErrorCode;
 import io.millrace.protocol.batch.BatchHeader;
 import io.millrace.protocol.frame.Errors;

@@ -1,12 +1,12 @@
 package io.millrace.broker.cluster;
 
-import io.millrace.broker.cluster.metadata.BrokerEntry;
 import io.millrace.broker.cluster.metadata.MetadataRaftGroup;
-import io.millrace.broker.cluster.metadata.MetadataState;
-import io.millrace.broker.cluster.metadata.PartitionEntry;
-import io.millrace.broker.cluster.metadata.RaftGroupId;
-import io.millrace.broker.cluster.metadata.ReplicaEntry;
-import io.millrace.broker.cluster.metadata.ReplicaId;
+import io.millrace.broker.cluster.metadata.state.BrokerEntry;
+import io.millrace.broker.cluster.metadata.state.MetadataState;
+import io.millrace.broker.cluster.metadata.state.PartitionEntry;
+import io.millrace.broker.cluster.metadata.state.RaftGroupId;
+import io.millrace.broker.cluster.metadata.state.ReplicaEntry;
+import io.millrace.broker.cluster.metadata.state.ReplicaId;
 import io.millrace.broker.config.HostPort;
 import io.millrace.broker.datadir.DataDirectory;
 import io.millrace.broker.peer.BrokerAddresses;

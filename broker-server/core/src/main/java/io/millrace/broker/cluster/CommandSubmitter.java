@@ -1,13 +1,13 @@
 package io.millrace.broker.cluster;
 
-import static io.millrace.broker.cluster.metadata.MetadataResults.error;
+import static io.millrace.broker.cluster.metadata.state.MetadataResults.error;
 
 import com.google.protobuf.Message;
 import io.millrace.broker.cluster.message.MetadataCommand;
 import io.millrace.broker.cluster.message.MetadataResult;
 import io.millrace.broker.cluster.metadata.MetadataRaftGroup;
-import io.millrace.broker.cluster.metadata.MetadataResults;
 import io.millrace.broker.cluster.metadata.ProposalOutcome;
+import io.millrace.broker.cluster.metadata.state.MetadataResults;
 import io.millrace.broker.common.FatalErrorHandler;
 import io.millrace.broker.common.RejectedException;
 import io.millrace.broker.common.Scheduler;

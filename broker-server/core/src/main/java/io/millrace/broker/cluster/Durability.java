@@ -1,7 +1,7 @@
 package io.millrace.broker.cluster;
 
-import io.millrace.broker.cluster.metadata.PartitionEntry;
-import io.millrace.broker.cluster.metadata.TopicEntry;
+import io.millrace.broker.cluster.metadata.state.PartitionEntry;
+import io.millrace.broker.cluster.metadata.state.TopicEntry;
 import io.millrace.protocol.message.TopicSettings;
 
 /** Explains a topic's durability guarantee to users, for {@code topic describe}. */

@@ -1,7 +1,7 @@
 package io.millrace.broker.cluster;
 
 import io.millrace.broker.cluster.message.MetadataResult;
-import io.millrace.broker.cluster.metadata.TopicEntry;
+import io.millrace.broker.cluster.metadata.state.TopicEntry;
 import io.millrace.protocol.message.TopicChanges;
 import java.util.concurrent.CompletableFuture;
 

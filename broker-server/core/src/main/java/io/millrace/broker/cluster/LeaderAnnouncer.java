@@ -1,6 +1,6 @@
 package io.millrace.broker.cluster;
 
-import io.millrace.broker.cluster.metadata.RaftGroupId;
+import io.millrace.broker.cluster.metadata.state.RaftGroupId;
 import io.millrace.broker.common.Scheduler;
 import io.millrace.protocol.message.LeaderAnnouncement;
 import java.util.Collection;

@@ -1,8 +1,8 @@
 package io.millrace.broker.cluster;
 
-import io.millrace.broker.cluster.metadata.MetadataState;
-import io.millrace.broker.cluster.metadata.RaftGroupId;
-import io.millrace.broker.cluster.metadata.TopicEntry;
+import io.millrace.broker.cluster.metadata.state.MetadataState;
+import io.millrace.broker.cluster.metadata.state.RaftGroupId;
+import io.millrace.broker.cluster.metadata.state.TopicEntry;
 import io.millrace.broker.common.Uuids;
 import io.millrace.protocol.message.LeaderAnnouncement;
 import io.millrace.protocol.message.LedPartition;

@@ -1,6 +1,6 @@
 package io.millrace.broker.cluster;
 
-import io.millrace.broker.cluster.metadata.ReplicaId;
+import io.millrace.broker.cluster.metadata.state.ReplicaId;
 import io.millrace.protocol.message.TopicSettings;
 import java.io.IOException;
 import java.util.Collection;

@@ -2,8 +2,8 @@ package io.millrace.broker.cluster;
 
 import io.millrace.broker.cluster.message.MetadataCommand;
 import io.millrace.broker.cluster.message.MetadataResult;
-import io.millrace.broker.cluster.metadata.MetadataResults;
-import io.millrace.broker.cluster.metadata.MetadataState;
+import io.millrace.broker.cluster.metadata.state.MetadataResults;
+import io.millrace.broker.cluster.metadata.state.MetadataState;
 import io.millrace.broker.common.Platform;
 import io.millrace.broker.common.Status;
 import io.millrace.protocol.message.AlterTopicRequest;

@@ -1,8 +1,8 @@
 package io.millrace.broker.cluster;
 
-import io.millrace.broker.cluster.metadata.MetadataState;
-import io.millrace.broker.cluster.metadata.PartitionEntry;
-import io.millrace.broker.cluster.metadata.TopicEntry;
+import io.millrace.broker.cluster.metadata.state.MetadataState;
+import io.millrace.broker.cluster.metadata.state.PartitionEntry;
+import io.millrace.broker.cluster.metadata.state.TopicEntry;
 import io.millrace.protocol.topic.Racks;
 import java.util.ArrayList;
 import java.util.Collection;

@@ -1,6 +1,6 @@
 package io.millrace.broker.cluster;
 
-import io.millrace.broker.cluster.metadata.ReplicaId;
+import io.millrace.broker.cluster.metadata.state.ReplicaId;
 import io.millrace.broker.common.Backoff;
 import java.util.Collection;
 import java.util.Map;

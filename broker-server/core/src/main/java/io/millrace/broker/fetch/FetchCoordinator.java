@@ -4,7 +4,7 @@ import io.millrace.broker.common.ByteBudget;
 import io.millrace.broker.common.Failure;
 import io.millrace.broker.common.Scheduler;
 import io.millrace.broker.common.Status;
-import io.millrace.broker.partition.PartitionMetrics;
+import io.millrace.broker.partition.common.PartitionMetrics;
 import io.millrace.common.ErrorCode;
 import java.util.LinkedHashSet;
 import java.util.List;

@@ -1,7 +1,7 @@
 package io.millrace.broker.fetch;
 
 import io.millrace.broker.partition.Partition;
-import io.millrace.broker.partition.PartitionReader;
+import io.millrace.broker.partition.read.PartitionReader;
 import java.util.List;
 import org.jspecify.annotations.Nullable;
 

@@ -2,7 +2,7 @@ package io.millrace.broker.fetch;
 
 import io.millrace.broker.common.Status;
 import io.millrace.broker.log.FetchSlice;
-import io.millrace.broker.partition.ReadResult;
+import io.millrace.broker.partition.read.ReadResult;
 import java.util.List;
 import java.util.Objects;
 import java.util.concurrent.atomic.AtomicBoolean;

@@ -1,9 +1,9 @@
 package io.millrace.broker.group;
 
-import io.millrace.broker.cluster.metadata.ConsumerGroupEntry;
-import io.millrace.broker.cluster.metadata.MemberEntry;
-import io.millrace.broker.cluster.metadata.Subscription;
-import io.millrace.broker.cluster.metadata.UsedPartitions;
+import io.millrace.broker.cluster.metadata.state.ConsumerGroupEntry;
+import io.millrace.broker.cluster.metadata.state.MemberEntry;
+import io.millrace.broker.cluster.metadata.state.Subscription;
+import io.millrace.broker.cluster.metadata.state.UsedPartitions;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 

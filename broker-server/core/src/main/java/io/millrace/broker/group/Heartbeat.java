@@ -2,12 +2,12 @@ package io.millrace.broker.group;
 
 import static java.util.Objects.requireNonNull;
 
-import io.millrace.broker.cluster.metadata.MemberEntry;
-import io.millrace.broker.cluster.metadata.PartitionKey;
-import io.millrace.broker.cluster.metadata.Subscription;
+import io.millrace.broker.cluster.metadata.state.MemberEntry;
+import io.millrace.broker.cluster.metadata.state.PartitionKey;
+import io.millrace.broker.cluster.metadata.state.Subscription;
 import io.millrace.broker.common.Uuids;
 import io.millrace.broker.limit.Limit;
-import io.millrace.broker.state.GroupNames;
+import io.millrace.broker.partition.state.GroupNames;
 import io.millrace.common.ErrorCode;
 import io.millrace.common.MillraceException;
 import io.millrace.protocol.message.GroupHeartbeatRequest;

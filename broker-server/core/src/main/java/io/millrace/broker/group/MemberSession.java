@@ -2,8 +2,8 @@ package io.millrace.broker.group;
 
 import static java.util.Objects.requireNonNull;
 
-import io.millrace.broker.cluster.metadata.MemberEntry;
-import io.millrace.broker.cluster.metadata.PartitionKey;
+import io.millrace.broker.cluster.metadata.state.MemberEntry;
+import io.millrace.broker.cluster.metadata.state.PartitionKey;
 import io.millrace.broker.common.Uuids;
 import io.millrace.protocol.message.AssignedPartition;
 import java.util.HashMap;

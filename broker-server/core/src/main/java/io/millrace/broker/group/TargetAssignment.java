@@ -2,11 +2,11 @@ package io.millrace.broker.group;
 
 import static java.util.Objects.requireNonNull;
 
-import io.millrace.broker.cluster.metadata.ConsumerGroupEntry;
-import io.millrace.broker.cluster.metadata.MemberEntry;
-import io.millrace.broker.cluster.metadata.PartitionKey;
-import io.millrace.broker.cluster.metadata.Subscription;
-import io.millrace.broker.cluster.metadata.UsedPartitions;
+import io.millrace.broker.cluster.metadata.state.ConsumerGroupEntry;
+import io.millrace.broker.cluster.metadata.state.MemberEntry;
+import io.millrace.broker.cluster.metadata.state.PartitionKey;
+import io.millrace.broker.cluster.metadata.state.Subscription;
+import io.millrace.broker.cluster.metadata.state.UsedPartitions;
 import io.millrace.broker.limit.Quota;
 import java.util.Collection;
 import java.util.Comparator;

@@ -3,15 +3,15 @@ package io.millrace.broker.growth;
 import static java.util.concurrent.CompletableFuture.completedFuture;
 
 import io.millrace.broker.cluster.LeaderCaller;
-import io.millrace.broker.cluster.metadata.PartitionKey;
-import io.millrace.broker.cluster.metadata.TopicEntry;
+import io.millrace.broker.cluster.metadata.state.PartitionKey;
+import io.millrace.broker.cluster.metadata.state.TopicEntry;
 import io.millrace.broker.common.Failure;
 import io.millrace.broker.common.Futures;
 import io.millrace.broker.common.Status;
 import io.millrace.broker.common.Uuids;
 import io.millrace.broker.partition.Partition;
 import io.millrace.broker.partition.PartitionLookup;
-import io.millrace.broker.state.Barriers;
+import io.millrace.broker.partition.state.Barriers;
 import io.millrace.protocol.batch.ControlType;
 import io.millrace.protocol.frame.ApiKind;
 import io.millrace.protocol.frame.Errors;

@@ -2,7 +2,7 @@ package io.millrace.broker.growth;
 
 import io.millrace.broker.cluster.MetadataService;
 import io.millrace.broker.cluster.metadata.MetadataCommands;
-import io.millrace.broker.cluster.metadata.TopicEntry;
+import io.millrace.broker.cluster.metadata.state.TopicEntry;
 import io.millrace.broker.common.Failure;
 import io.millrace.broker.common.Platform;
 import io.millrace.broker.common.Status;

@@ -1,6 +1,6 @@
 package io.millrace.broker.growth;
 
-import io.millrace.broker.cluster.metadata.TopicEntry;
+import io.millrace.broker.cluster.metadata.state.TopicEntry;
 import io.millrace.broker.partition.growth.BarrierHold;
 import java.util.ArrayList;
 import java.util.List;

@@ -12,7 +12,7 @@ import org.slf4j.LoggerFactory;
  * and the normal repair path takes over. Zeros would not work, because they mark the end of a hard
  * state file. Thread-safe.
  */
-final class BadBlockReader {
+public final class BadBlockReader {
 
   /** The page size. One bad sector makes its whole page unreadable. */
   static final int BLOCK_BYTES = 4096;
@@ -20,7 +20,7 @@ final class BadBlockReader {
   private static final Logger LOG = LoggerFactory.getLogger(BadBlockReader.class);
 
   /** A positional read that throws on a bad block. */
-  interface Device {
+  public interface Device {
     int read(ByteBuffer target, long position) throws IOException;
   }
 
@@ -29,17 +29,17 @@ final class BadBlockReader {
   private final Device device;
   private volatile boolean foundBadBlock;
 
-  BadBlockReader(Path path, DiskFile file, Device device) {
+  public BadBlockReader(Path path, DiskFile file, Device device) {
     this.path = path;
     this.file = file;
     this.device = device;
   }
 
-  boolean foundBadBlock() {
+  public boolean foundBadBlock() {
     return foundBadBlock;
   }
 
-  int read(ByteBuffer target, long position) throws IOException {
+  public int read(ByteBuffer target, long position) throws IOException {
     int start = target.position();
     try {
       return device.read(target, position);

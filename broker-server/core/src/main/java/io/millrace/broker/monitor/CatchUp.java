@@ -1,12 +1,12 @@
 package io.millrace.broker.monitor;
 
 import io.millrace.broker.cluster.LeaderDirectory;
-import io.millrace.broker.cluster.metadata.MetadataState;
-import io.millrace.broker.cluster.metadata.RaftGroupId;
-import io.millrace.broker.cluster.metadata.ReplicaId;
+import io.millrace.broker.cluster.metadata.state.MetadataState;
+import io.millrace.broker.cluster.metadata.state.RaftGroupId;
+import io.millrace.broker.cluster.metadata.state.ReplicaId;
 import io.millrace.broker.common.Platform;
-import io.millrace.broker.raft.Replica;
-import io.millrace.broker.replica.ReplicaManager;
+import io.millrace.broker.replica.Replica;
+import io.millrace.broker.replica.lifecycle.ReplicaManager;
 import java.util.concurrent.TimeUnit;
 import java.util.function.IntPredicate;
 

@@ -5,13 +5,13 @@ import static io.millrace.broker.monitor.SampledMetric.Type.MIN;
 import static io.millrace.broker.monitor.SampledMetric.Type.SUM;
 
 import io.micrometer.core.instrument.Tags;
-import io.millrace.broker.cluster.metadata.ConsumerGroupEntry;
 import io.millrace.broker.cluster.metadata.MetadataRaftGroup;
-import io.millrace.broker.cluster.metadata.MetadataState;
-import io.millrace.broker.cluster.metadata.TopicEntry;
-import io.millrace.broker.partition.GroupOffsetManager;
+import io.millrace.broker.cluster.metadata.state.ConsumerGroupEntry;
+import io.millrace.broker.cluster.metadata.state.MetadataState;
+import io.millrace.broker.cluster.metadata.state.TopicEntry;
 import io.millrace.broker.partition.Partition;
 import io.millrace.broker.partition.PartitionLookup;
+import io.millrace.broker.partition.offsets.GroupOffsetManager;
 
 /**
  * Samples consumer groups, native and Kafka alike. The coordinator reports the members. Each broker

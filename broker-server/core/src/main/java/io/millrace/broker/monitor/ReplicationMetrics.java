@@ -6,10 +6,10 @@ import io.micrometer.core.instrument.Tags;
 import io.millrace.broker.cluster.ClusterPeers;
 import io.millrace.broker.cluster.LeaderDirectory;
 import io.millrace.broker.cluster.metadata.MetadataRaftGroup;
-import io.millrace.broker.cluster.metadata.RaftGroupId;
-import io.millrace.broker.cluster.metadata.TopicEntry;
-import io.millrace.broker.raft.Replica;
-import io.millrace.broker.replica.ReplicaManager;
+import io.millrace.broker.cluster.metadata.state.RaftGroupId;
+import io.millrace.broker.cluster.metadata.state.TopicEntry;
+import io.millrace.broker.replica.Replica;
+import io.millrace.broker.replica.lifecycle.ReplicaManager;
 import java.util.ArrayList;
 import java.util.List;
 

@@ -1,6 +1,7 @@
 package io.millrace.broker.partition;
 
 import io.millrace.broker.log.LogPrefix.SegmentStats;
+import io.millrace.broker.partition.append.LogClock;
 import java.util.List;
 
 /**

@@ -1,12 +1,8 @@
 /**
- * The lifecycle of the replicas on one broker.
+ * One running member of a Raft group.
  *
- * <p>Start with {@link io.millrace.broker.replica.ReplicaManager}, which starts each replica,
- * restarts it after a failure, and has it repaired if it may have lost acknowledged entries. {@code
- * ReplicaLoader} makes that decision at startup.
- *
- * <p>{@code LocalPartitions} and {@code MetadataReplica} create the replicas that the cluster
- * metadata assigns to this broker. {@code RetentionManager}, {@code LogFlusher} and {@code
- * LeaderTransfers} maintain them in the background.
+ * <p>Start with {@code Replica}. {@code ReplicaWiring} connects its JRaft node to the log, the
+ * state machine and the parts in {@code raft}. {@code NodeOptionsFactory} explains every JRaft
+ * option. The subpackages start, repair and compact the replicas of a broker.
  */
 package io.millrace.broker.replica;

@@ -2,7 +2,7 @@ package io.millrace.broker.cluster;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import io.millrace.broker.cluster.metadata.BrokerEntry;
+import io.millrace.broker.cluster.metadata.state.BrokerEntry;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.UUID;

@@ -2,9 +2,9 @@ package io.millrace.broker.cluster;
 
 import io.millrace.broker.cluster.message.MetadataCommand;
 import io.millrace.broker.cluster.message.MetadataResult;
-import io.millrace.broker.cluster.metadata.MetadataResults;
-import io.millrace.broker.cluster.metadata.MetadataState;
-import io.millrace.broker.cluster.metadata.MetadataTransitions;
+import io.millrace.broker.cluster.metadata.state.MetadataResults;
+import io.millrace.broker.cluster.metadata.state.MetadataState;
+import io.millrace.broker.cluster.metadata.transition.MetadataTransitions;
 import io.millrace.common.ErrorCode;
 import io.millrace.protocol.message.AlterTopicRequest;
 import io.millrace.protocol.message.AlterTopicResponse;

@@ -1,6 +1,6 @@
 package io.millrace.broker.cluster;
 
-import io.millrace.broker.cluster.metadata.ReplicaId;
+import io.millrace.broker.cluster.metadata.state.ReplicaId;
 import java.io.IOException;
 import java.util.Collection;
 import java.util.HashMap;

@@ -2,7 +2,7 @@ package io.millrace.broker.cluster;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import io.millrace.broker.cluster.metadata.RaftGroupId;
+import io.millrace.broker.cluster.metadata.state.RaftGroupId;
 import io.millrace.protocol.message.LeaderAnnouncement;
 import io.millrace.protocol.message.LedPartition;
 import java.util.ArrayList;

@@ -6,8 +6,8 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import com.google.protobuf.Message;
 import io.millrace.broker.cluster.LeaderCaller.Policy;
-import io.millrace.broker.cluster.metadata.PartitionKey;
-import io.millrace.broker.cluster.metadata.RaftGroupId;
+import io.millrace.broker.cluster.metadata.state.PartitionKey;
+import io.millrace.broker.cluster.metadata.state.RaftGroupId;
 import io.millrace.broker.common.Futures;
 import io.millrace.broker.peer.PeerRequestException;
 import io.millrace.common.ErrorCode;

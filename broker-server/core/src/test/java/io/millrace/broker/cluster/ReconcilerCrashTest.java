@@ -2,7 +2,7 @@ package io.millrace.broker.cluster;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import io.millrace.broker.cluster.metadata.ReplicaId;
+import io.millrace.broker.cluster.metadata.state.ReplicaId;
 import io.millrace.broker.datadir.LocalBroker;
 import java.util.List;
 import java.util.TreeSet;

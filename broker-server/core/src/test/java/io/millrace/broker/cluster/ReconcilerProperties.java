@@ -2,8 +2,8 @@ package io.millrace.broker.cluster;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import io.millrace.broker.cluster.metadata.ReplicaId;
-import io.millrace.broker.cluster.metadata.TopicEntry;
+import io.millrace.broker.cluster.metadata.state.ReplicaId;
+import io.millrace.broker.cluster.metadata.state.TopicEntry;
 import io.millrace.broker.datadir.LocalBroker;
 import java.util.ArrayList;
 import java.util.HashSet;

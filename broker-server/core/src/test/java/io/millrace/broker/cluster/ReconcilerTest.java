@@ -3,11 +3,11 @@ package io.millrace.broker.cluster;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import io.millrace.broker.cluster.metadata.MetadataCommands;
-import io.millrace.broker.cluster.metadata.PartitionEntry;
-import io.millrace.broker.cluster.metadata.RaftGroupId;
-import io.millrace.broker.cluster.metadata.RaftMember;
-import io.millrace.broker.cluster.metadata.ReplicaEntry;
-import io.millrace.broker.cluster.metadata.ReplicaId;
+import io.millrace.broker.cluster.metadata.state.PartitionEntry;
+import io.millrace.broker.cluster.metadata.state.RaftGroupId;
+import io.millrace.broker.cluster.metadata.state.RaftMember;
+import io.millrace.broker.cluster.metadata.state.ReplicaEntry;
+import io.millrace.broker.cluster.metadata.state.ReplicaId;
 import io.millrace.broker.datadir.LocalBroker;
 import java.io.IOException;
 import java.util.ArrayList;

@@ -7,7 +7,7 @@ import io.millrace.broker.Broker;
 import io.millrace.broker.config.BrokerConfig;
 import io.millrace.broker.config.ConfigException;
 import io.millrace.broker.io.LocalDisk;
-import io.millrace.broker.replica.BrokerStorage;
+import io.millrace.broker.replica.lifecycle.BrokerStorage;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;

@@ -1,17 +1,17 @@
 package io.millrace.broker.group;
 
 import com.google.protobuf.Message;
-import io.millrace.broker.cluster.metadata.ConsumerGroupEntry;
-import io.millrace.broker.cluster.metadata.PartitionKey;
 import io.millrace.broker.cluster.metadata.message.UpdateGroup;
+import io.millrace.broker.cluster.metadata.state.ConsumerGroupEntry;
+import io.millrace.broker.cluster.metadata.state.PartitionKey;
 import io.millrace.broker.common.Failure;
 import io.millrace.broker.limit.Limit;
 import io.millrace.broker.limit.Quota;
-import io.millrace.broker.state.ConsumerGroupTable;
-import io.millrace.broker.state.GroupOutcome;
-import io.millrace.broker.state.message.ClaimCommand;
-import io.millrace.broker.state.message.CommitCommand;
-import io.millrace.broker.state.message.GroupCommand;
+import io.millrace.broker.partition.message.ClaimCommand;
+import io.millrace.broker.partition.message.CommitCommand;
+import io.millrace.broker.partition.message.GroupCommand;
+import io.millrace.broker.partition.state.ConsumerGroupTable;
+import io.millrace.broker.partition.state.GroupOutcome;
 import io.millrace.common.ErrorCode;
 import io.millrace.protocol.message.BareResponse;
 import io.millrace.protocol.message.GroupHeartbeatRequest;

@@ -7,7 +7,7 @@ import io.millrace.broker.cluster.Commands;
 import io.millrace.broker.cluster.CoordinatorRuntime;
 import io.millrace.broker.cluster.FakeCluster;
 import io.millrace.broker.cluster.metadata.MetadataCommands;
-import io.millrace.broker.cluster.metadata.MetadataState;
+import io.millrace.broker.cluster.metadata.state.MetadataState;
 import io.millrace.broker.common.Scheduler;
 import io.millrace.broker.limit.Limit;
 import io.millrace.broker.limit.Quota;

@@ -1,9 +1,9 @@
 package io.millrace.broker.group;
 
 import com.google.protobuf.Message;
-import io.millrace.broker.cluster.metadata.PartitionKey;
+import io.millrace.broker.cluster.metadata.state.PartitionKey;
 import io.millrace.broker.common.Uuids;
-import io.millrace.broker.state.GroupOutcome;
+import io.millrace.broker.partition.state.GroupOutcome;
 import io.millrace.client.internal.group.RealMembership;
 import io.millrace.common.ErrorCode;
 import io.millrace.protocol.message.GroupHeartbeatRequest;

@@ -2,7 +2,7 @@ package io.millrace.broker.growth;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import io.millrace.broker.state.Barriers;
+import io.millrace.broker.partition.state.Barriers;
 import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.List;

@@ -2,6 +2,7 @@ package io.millrace.broker.io;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import io.millrace.simulation.platform.SimulatedDisk;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.util.List;

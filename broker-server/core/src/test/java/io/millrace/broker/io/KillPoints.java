@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import ch.qos.logback.classic.Level;
 import ch.qos.logback.classic.Logger;
+import io.millrace.simulation.platform.SimulatedDisk;
 import java.util.Random;
 import java.util.function.LongFunction;
 import java.util.function.LongSupplier;

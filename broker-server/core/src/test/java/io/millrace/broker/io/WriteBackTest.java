@@ -3,6 +3,7 @@ package io.millrace.broker.io;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import io.millrace.broker.cluster.ManualScheduler;
+import io.millrace.simulation.platform.SimulatedDisk;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.nio.file.Path;

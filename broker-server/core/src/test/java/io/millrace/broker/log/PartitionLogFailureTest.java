@@ -5,10 +5,10 @@ import static io.millrace.broker.log.TestBatches.records;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
-import io.millrace.broker.io.SimulatedDisk;
 import io.millrace.broker.log.segment.SegmentHeader;
 import io.millrace.broker.log.segment.SegmentName;
 import io.millrace.protocol.batch.BatchHeader;
+import io.millrace.simulation.platform.SimulatedDisk;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.nio.file.Path;

@@ -6,13 +6,13 @@ import static io.millrace.broker.log.TestBatches.time;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import io.millrace.broker.io.DiskFile;
-import io.millrace.broker.io.SimulatedDisk;
 import io.millrace.broker.log.segment.SegmentFooter;
 import io.millrace.broker.log.segment.SegmentMetadata;
 import io.millrace.broker.log.segment.SegmentName;
 import io.millrace.common.Compression;
 import io.millrace.protocol.batch.BatchHeader;
 import io.millrace.protocol.batch.BatchWriter;
+import io.millrace.simulation.platform.SimulatedDisk;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.util.ArrayList;

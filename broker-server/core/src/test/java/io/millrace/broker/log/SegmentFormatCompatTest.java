@@ -4,7 +4,6 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import io.millrace.broker.io.DiskFile;
 import io.millrace.broker.io.LocalDisk;
-import io.millrace.broker.io.SimulatedDisk;
 import io.millrace.broker.log.segment.EpochTable;
 import io.millrace.broker.log.segment.IndexEntry;
 import io.millrace.broker.log.segment.LogIdentity;
@@ -17,6 +16,7 @@ import io.millrace.protocol.batch.BatchHeader;
 import io.millrace.protocol.batch.BatchReader;
 import io.millrace.protocol.batch.BatchWriter;
 import io.millrace.protocol.batch.Crc32c;
+import io.millrace.simulation.platform.SimulatedDisk;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.nio.charset.StandardCharsets;

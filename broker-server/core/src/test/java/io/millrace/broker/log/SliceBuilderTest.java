@@ -4,8 +4,8 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import io.millrace.broker.io.ByteRange;
 import io.millrace.broker.io.FileRange;
-import io.millrace.broker.io.SimulatedDisk;
 import io.millrace.protocol.batch.BatchHeader;
+import io.millrace.simulation.platform.SimulatedDisk;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.util.ArrayList;

@@ -1,7 +1,7 @@
 package io.millrace.broker.log;
 
 import io.millrace.broker.io.ByteRange;
-import io.millrace.broker.state.message.TimeEntry;
+import io.millrace.broker.partition.message.TimeEntry;
 import io.millrace.protocol.batch.BatchHeader;
 import io.millrace.protocol.batch.ControlBatch;
 import io.millrace.protocol.batch.ControlType;

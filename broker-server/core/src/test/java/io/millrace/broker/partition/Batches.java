@@ -1,7 +1,7 @@
 package io.millrace.broker.partition;
 
-import io.millrace.broker.state.BatchId;
-import io.millrace.broker.state.Sequences;
+import io.millrace.broker.partition.state.BatchId;
+import io.millrace.broker.partition.state.Sequences;
 import io.millrace.common.Compression;
 import io.millrace.protocol.batch.BatchHeader;
 import io.millrace.protocol.batch.BatchWriter;
@@ -9,19 +9,19 @@ import java.nio.ByteBuffer;
 import java.util.List;
 
 /** Builds record batches. */
-final class Batches {
+public final class Batches {
 
   static final long TIMESTAMP = 1_700_000_000_000L;
 
   private Batches() {}
 
-  static ByteBuffer of(BatchId id, int valueBytes) {
+  public static ByteBuffer of(BatchId id, int valueBytes) {
     int records = Sequences.distance(id.firstSequence(), id.lastSequence()) + 1;
     return writer(records, valueBytes).build(id.producerId(), id.epoch(), id.firstSequence());
   }
 
   /** Returns a batch without a producer id. */
-  static ByteBuffer plain(int records, int valueBytes) {
+  public static ByteBuffer plain(int records, int valueBytes) {
     return writer(records, valueBytes)
         .build(BatchHeader.NO_PRODUCER_ID, BatchHeader.NO_PRODUCER_EPOCH, BatchHeader.NO_SEQUENCE);
   }

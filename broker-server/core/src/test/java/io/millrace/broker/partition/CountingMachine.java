@@ -1,20 +1,22 @@
 package io.millrace.broker.partition;
 
 import com.google.protobuf.ByteString;
+import io.millrace.broker.partition.append.Proposal;
+import io.millrace.broker.partition.append.Sequencer;
+import io.millrace.broker.partition.state.ControlEntry;
+import io.millrace.broker.partition.state.PartitionState;
 import io.millrace.broker.raft.ProposalCallback;
 import io.millrace.broker.raft.ReplicaStateMachine;
-import io.millrace.broker.state.ControlEntry;
-import io.millrace.broker.state.PartitionState;
 import io.millrace.protocol.batch.BatchHeader;
 import java.nio.ByteBuffer;
 
 /** A minimal state machine that drives a sequencer without a log. */
-final class CountingMachine implements ReplicaStateMachine {
+public final class CountingMachine implements ReplicaStateMachine {
 
   private final PartitionState<Proposal.OfRecords> state;
   private final Sequencer sequencer;
 
-  CountingMachine(PartitionState<Proposal.OfRecords> state, Sequencer sequencer) {
+  public CountingMachine(PartitionState<Proposal.OfRecords> state, Sequencer sequencer) {
     this.state = state;
     this.sequencer = sequencer;
   }

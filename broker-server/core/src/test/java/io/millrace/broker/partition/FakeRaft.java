@@ -20,17 +20,17 @@ import java.util.concurrent.CompletableFuture;
  * A Raft group whose commits and leadership the test controls. The calling thread acts as the apply
  * thread.
  */
-final class FakeRaft implements RaftGroup {
+public final class FakeRaft implements RaftGroup {
 
   final List<CorruptLogException> corruptions = new ArrayList<>();
 
   /** An entry of the log, committed or not. */
-  record Entry(long index, long term, ByteBuffer batch) {}
+  public record Entry(long index, long term, ByteBuffer batch) {}
 
   private record Proposed(long term, ByteBuffer batch, ProposalCallback callback) {}
 
   /** The treatment of new proposals. */
-  enum Mode {
+  public enum Mode {
     ACCEPT,
     /** Rejected asynchronously, as JRaft does during a transfer. */
     REJECT_LATER,
@@ -39,21 +39,21 @@ final class FakeRaft implements RaftGroup {
     THROW
   }
 
-  Mode mode = Mode.ACCEPT;
-  boolean rejectionIsCertain = true;
-  boolean quorumContact = true;
+  public Mode mode = Mode.ACCEPT;
+  public boolean rejectionIsCertain = true;
+  public boolean quorumContact = true;
 
   /** The result of all quorum rounds, or null to let {@link #quorumContact} decide at once. */
   CompletableFuture<Long> round;
 
   /** Voters whose disks are nearly full. */
-  List<Integer> lowOnSpace = List.of();
+  public List<Integer> lowOnSpace = List.of();
 
   /** The log that committed entries are written to, or null. */
   PartitionLog log;
 
   /** If false, entries are applied first and written by {@link #writeLog}. */
-  boolean writeBeforeApply = true;
+  public boolean writeBeforeApply = true;
 
   private final Deque<Proposed> inFlight = new ArrayDeque<>();
   private final List<ProposalCallback> rejected = new ArrayList<>();
@@ -65,18 +65,18 @@ final class FakeRaft implements RaftGroup {
   private long term;
   private int proposals;
 
-  void attach(ReplicaStateMachine stateMachine) {
+  public void attach(ReplicaStateMachine stateMachine) {
     machine = stateMachine;
   }
 
   /** Wins an election without having started yet. */
-  void elect(long newTerm) {
+  public void elect(long newTerm) {
     leader = true;
     leaderId = 1;
     term = newTerm;
   }
 
-  void lead(long newTerm) {
+  public void lead(long newTerm) {
     elect(newTerm);
     machine.leaderStarted(newTerm);
   }
@@ -86,7 +86,7 @@ final class FakeRaft implements RaftGroup {
    *
    * @param surviving how many of the entries in flight the next leader commits
    */
-  void stepDown(int nextLeader, int surviving) {
+  public void stepDown(int nextLeader, int surviving) {
     leader = false;
     leaderId = nextLeader;
     List<Proposed> lost = new ArrayList<>(inFlight);
@@ -105,14 +105,14 @@ final class FakeRaft implements RaftGroup {
   }
 
   /** Starts a transfer, during which JRaft rejects proposals. */
-  void beginTransfer() {
+  public void beginTransfer() {
     leader = false;
     mode = Mode.REJECT_LATER;
     machine.leaderStopped(true);
   }
 
   /** Times out the transfer and resumes the same term. */
-  void transferFailed() {
+  public void transferFailed() {
     leader = true;
     mode = Mode.ACCEPT;
     machine.leaderStarted(term);
@@ -123,7 +123,7 @@ final class FakeRaft implements RaftGroup {
     corruptions.add(corruption);
   }
 
-  boolean transferLeadership(int toBrokerId) {
+  public boolean transferLeadership(int toBrokerId) {
     beginTransfer();
     return true;
   }
@@ -145,7 +145,7 @@ final class FakeRaft implements RaftGroup {
   }
 
   /** Reports the rejections in reverse order, because JRaft guarantees no order. */
-  void tellRejected() {
+  public void tellRejected() {
     List<ProposalCallback> all = new ArrayList<>(rejected);
     rejected.clear();
     for (int i = all.size() - 1; i >= 0; i--) {
@@ -154,7 +154,7 @@ final class FakeRaft implements RaftGroup {
   }
 
   /** Fails an accepted entry in flight; it never gets into the log. */
-  void failInFlight(int position, boolean certain) {
+  public void failInFlight(int position, boolean certain) {
     List<Proposed> all = new ArrayList<>(inFlight);
     Proposed failed = all.remove(position);
     inFlight.clear();
@@ -163,7 +163,7 @@ final class FakeRaft implements RaftGroup {
   }
 
   /** Commits the first entries in flight as one run. */
-  void commit(int entries) {
+  public void commit(int entries) {
     for (int i = 0; i < entries; i++) {
       Proposed next = inFlight.remove();
       commit(next.batch, next.term, next.callback);
@@ -171,12 +171,12 @@ final class FakeRaft implements RaftGroup {
     endRun();
   }
 
-  void commitAll() {
+  public void commitAll() {
     commit(inFlight.size());
   }
 
   /** Commits an entry that another broker proposed. */
-  void commitForeign(ByteBuffer... batches) {
+  public void commitForeign(ByteBuffer... batches) {
     for (ByteBuffer batch : batches) {
       commit(batch, term, null);
     }
@@ -216,20 +216,20 @@ final class FakeRaft implements RaftGroup {
     }
   }
 
-  List<Entry> committed() {
+  public List<Entry> committed() {
     return committed;
   }
 
-  int inFlight() {
+  public int inFlight() {
     return inFlight.size();
   }
 
-  int rejected() {
+  public int rejected() {
     return rejected.size();
   }
 
   /** Returns the number of calls to propose. */
-  int proposals() {
+  public int proposals() {
     return proposals;
   }
 

@@ -3,6 +3,7 @@ package io.millrace.broker.partition;
 import com.google.protobuf.ByteString;
 import io.millrace.broker.common.Status;
 import io.millrace.broker.log.AbortedOffsets;
+import io.millrace.broker.partition.common.PartitionTransactions;
 import io.millrace.protocol.message.TransactionRef;
 import java.util.function.Consumer;
 

@@ -8,14 +8,15 @@ import io.millrace.broker.fetch.FetchedData;
 import io.millrace.broker.io.ByteRange;
 import io.millrace.broker.io.Disk;
 import io.millrace.broker.io.LocalDisk;
-import io.millrace.broker.io.SimulatedDisk;
 import io.millrace.broker.log.FetchSlice;
+import io.millrace.broker.partition.common.PartitionMetrics;
 import io.millrace.common.ErrorCode;
 import io.millrace.protocol.batch.BatchHeader;
 import io.millrace.protocol.message.FetchPartition;
 import io.millrace.protocol.message.FetchRequest;
 import io.millrace.protocol.message.FetchResponse;
 import io.millrace.protocol.message.FetchResult;
+import io.millrace.simulation.platform.SimulatedDisk;
 import java.io.IOException;
 import java.io.UncheckedIOException;
 import java.nio.ByteBuffer;
@@ -25,10 +26,10 @@ import java.util.List;
 import java.util.UUID;
 
 /** Partitions and a coordinator with a manual timer. Reads run on the calling thread. */
-final class FetchFixture implements AutoCloseable {
+public final class FetchFixture implements AutoCloseable {
 
   /** A fetch and its response. */
-  static final class Fetch {
+  public static final class Fetch {
     Runnable cancel;
     FetchResponse header;
     FetchedData response;
@@ -37,15 +38,15 @@ final class FetchFixture implements AutoCloseable {
       return response.slices().stream().mapToLong(FetchSlice::bytes).sum();
     }
 
-    boolean done() {
+    public boolean done() {
       return response != null;
     }
 
-    FetchResult result(int i) {
+    public FetchResult result(int i) {
       return header.getResults(i);
     }
 
-    ErrorCode code(int i) {
+    public ErrorCode code(int i) {
       return result(i).hasError() ? ErrorCode.of(result(i).getError().getCode()) : ErrorCode.NONE;
     }
 
@@ -56,7 +57,7 @@ final class FetchFixture implements AutoCloseable {
     }
   }
 
-  final ManualTimer timer = new ManualTimer();
+  public final ManualTimer timer = new ManualTimer();
   final PartitionMetrics metrics = new PartitionMetrics(new SimpleMeterRegistry());
   final ByteBudget budget;
   final FetchCoordinator coordinator;
@@ -69,7 +70,7 @@ final class FetchFixture implements AutoCloseable {
   }
 
   /** Keeps the logs in memory. */
-  FetchFixture(int count) {
+  public FetchFixture(int count) {
     this(new SimulatedDisk(1), Path.of("/data"), count, 1 << 26, 100);
   }
 
@@ -87,7 +88,7 @@ final class FetchFixture implements AutoCloseable {
     }
   }
 
-  PartitionFixture get(int i) {
+  public PartitionFixture get(int i) {
     return partitions.get(i);
   }
 
@@ -98,7 +99,7 @@ final class FetchFixture implements AutoCloseable {
   }
 
   /** Returns a long poll with ample credit. */
-  static FetchRequest.Builder request(FetchPartition.Builder... wanted) {
+  public static FetchRequest.Builder request(FetchPartition.Builder... wanted) {
     FetchRequest.Builder request =
         FetchRequest.newBuilder()
             .setMinBytes(1)
@@ -111,7 +112,7 @@ final class FetchFixture implements AutoCloseable {
     return request;
   }
 
-  Fetch fetch(FetchRequest.Builder request) {
+  public Fetch fetch(FetchRequest.Builder request) {
     Fetch fetch = new Fetch();
     fetch.cancel =
         new FetchHandler(coordinator, this::find)
@@ -127,7 +128,7 @@ final class FetchFixture implements AutoCloseable {
     return fetch;
   }
 
-  Fetch fetch(FetchPartition.Builder... wanted) {
+  public Fetch fetch(FetchPartition.Builder... wanted) {
     return fetch(request(wanted));
   }
 

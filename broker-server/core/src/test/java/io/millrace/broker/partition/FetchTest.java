@@ -10,7 +10,7 @@ import io.millrace.broker.common.RejectedException;
 import io.millrace.broker.io.ByteRange;
 import io.millrace.broker.io.HeapRange;
 import io.millrace.broker.partition.FetchFixture.Fetch;
-import io.millrace.broker.state.message.LogStartEntry;
+import io.millrace.broker.partition.message.LogStartEntry;
 import io.millrace.common.ErrorCode;
 import io.millrace.protocol.batch.ControlBatch;
 import io.millrace.protocol.batch.ControlType;

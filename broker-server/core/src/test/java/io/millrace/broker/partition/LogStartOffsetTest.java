@@ -4,6 +4,8 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import io.millrace.broker.api.PartitionMessages;
 import io.millrace.broker.log.LogPrefix.SegmentStats;
+import io.millrace.broker.partition.read.OffsetLookup;
+import io.millrace.broker.partition.read.ReadResult;
 import io.millrace.common.ErrorCode;
 import io.millrace.protocol.batch.BatchHeader;
 import io.millrace.protocol.batch.ControlBatch;

@@ -4,6 +4,7 @@ import static io.millrace.broker.partition.FetchFixture.request;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import io.millrace.broker.partition.FetchFixture.Fetch;
+import io.millrace.broker.partition.read.FetchWaiter;
 import io.millrace.common.ErrorCode;
 import io.millrace.protocol.batch.ControlBatch;
 import io.millrace.protocol.batch.ControlType;

@@ -5,7 +5,7 @@ import java.util.ArrayList;
 import java.util.List;
 
 /** A scheduler whose time the test advances. */
-final class ManualTimer implements Scheduler {
+public final class ManualTimer implements Scheduler {
 
   private record Entry(Runnable task, long atMillis) {}
 
@@ -30,7 +30,7 @@ final class ManualTimer implements Scheduler {
     return () -> entries.remove(entry);
   }
 
-  void advance(long millis) {
+  public void advance(long millis) {
     nowMillis += millis;
     List<Entry> due = entries.stream().filter(entry -> entry.atMillis <= nowMillis).toList();
     entries.removeAll(due);

@@ -12,7 +12,16 @@ import io.millrace.broker.log.PartitionLog;
 import io.millrace.broker.log.ReadLimits;
 import io.millrace.broker.log.RecoveryHint;
 import io.millrace.broker.log.segment.LogIdentity;
-import io.millrace.broker.state.BatchId;
+import io.millrace.broker.partition.append.AppendOptions;
+import io.millrace.broker.partition.append.AppendResult;
+import io.millrace.broker.partition.common.PartitionEnvironment;
+import io.millrace.broker.partition.common.PartitionId;
+import io.millrace.broker.partition.common.PartitionMetrics;
+import io.millrace.broker.partition.common.PartitionSettings;
+import io.millrace.broker.partition.read.OffsetLookup;
+import io.millrace.broker.partition.read.PartitionReader;
+import io.millrace.broker.partition.read.ReadResult;
+import io.millrace.broker.partition.state.BatchId;
 import io.millrace.common.ErrorCode;
 import io.millrace.protocol.message.FetchPartition;
 import java.io.IOException;
@@ -25,20 +34,20 @@ import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
 
 /** A partition over a {@link FakeRaft} and a real log in a directory. */
-final class PartitionFixture implements AutoCloseable {
+public final class PartitionFixture implements AutoCloseable {
 
-  static final UUID TOPIC = new UUID(1, 2);
+  public static final UUID TOPIC = new UUID(1, 2);
 
-  final TestClock clock = new TestClock();
-  final FakeRaft raft = new FakeRaft();
+  public final TestClock clock = new TestClock();
+  public final FakeRaft raft = new FakeRaft();
   final PartitionMetrics metrics = new PartitionMetrics(new SimpleMeterRegistry());
   final List<String> faults = new ArrayList<>();
   final ByteBudget budget = new ByteBudget(1 << 28);
-  final PartitionEnvironment environment =
+  public final PartitionEnvironment environment =
       TestEnvironments.of(clock.cluster, budget, metrics, faults::add);
   final PartitionId id;
-  final PartitionLog log;
-  final Partition partition;
+  public final PartitionLog log;
+  public final Partition partition;
 
   PartitionFixture(Path directory) {
     this(directory, 0);
@@ -71,7 +80,7 @@ final class PartitionFixture implements AutoCloseable {
   }
 
   /** Creates a second state machine over the same log and Raft group. */
-  Partition newPartition() {
+  public Partition newPartition() {
     return new Partition(
         id,
         new PartitionSettings(1 << 20, 1 << 28, 100_000, 3_600_000, 0),
@@ -81,13 +90,13 @@ final class PartitionFixture implements AutoCloseable {
         TestEnvironments::modules);
   }
 
-  CompletableFuture<AppendResult> produce(ByteBuffer batch) {
+  public CompletableFuture<AppendResult> produce(ByteBuffer batch) {
     CompletableFuture<AppendResult> result = new CompletableFuture<>();
     partition.append(batch, AppendOptions.NONE, result::complete);
     return result;
   }
 
-  CompletableFuture<AppendResult> produce(BatchId batch) {
+  public CompletableFuture<AppendResult> produce(BatchId batch) {
     return produce(Batches.of(batch, 20));
   }
 
@@ -98,7 +107,7 @@ final class PartitionFixture implements AutoCloseable {
     return result.join().baseOffset();
   }
 
-  long store(int records) {
+  public long store(int records) {
     return store(records, 20);
   }
 
@@ -108,7 +117,7 @@ final class PartitionFixture implements AutoCloseable {
     return partition.reader().read(request, true, ReadLimits.ZERO);
   }
 
-  FetchPartition.Builder from(long position) {
+  public FetchPartition.Builder from(long position) {
     return FetchPartition.newBuilder()
         .setTopicId(id.topicIdBytes())
         .setPartition(id.partition())

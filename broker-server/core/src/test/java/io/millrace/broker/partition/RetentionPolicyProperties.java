@@ -3,6 +3,7 @@ package io.millrace.broker.partition;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import io.millrace.broker.log.LogPrefix.SegmentStats;
+import io.millrace.broker.partition.append.LogClock;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Random;

@@ -3,6 +3,7 @@ package io.millrace.broker.partition;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import com.google.protobuf.ByteString;
+import io.millrace.broker.partition.append.SequencerFixture;
 import io.millrace.common.ErrorCode;
 import org.junit.jupiter.api.Test;
 

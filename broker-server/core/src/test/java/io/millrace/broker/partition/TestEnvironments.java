@@ -6,12 +6,16 @@ import io.millrace.broker.common.FatalErrorHandler;
 import io.millrace.broker.common.Scheduler;
 import io.millrace.broker.common.SharedBudget;
 import io.millrace.broker.io.DiskSpace;
-import io.millrace.broker.io.SimulatedDisk;
 import io.millrace.broker.limit.Limit;
 import io.millrace.broker.limit.Quota;
-import io.millrace.broker.state.ProducerOwners;
+import io.millrace.broker.partition.common.NoExtension;
+import io.millrace.broker.partition.common.PartitionEnvironment;
+import io.millrace.broker.partition.common.PartitionExtension;
+import io.millrace.broker.partition.common.PartitionMetrics;
+import io.millrace.broker.partition.state.ProducerOwners;
 import io.millrace.broker.time.ClusterClock;
 import io.millrace.protocol.batch.ControlType;
+import io.millrace.simulation.platform.SimulatedDisk;
 import java.nio.file.Path;
 import java.util.Map;
 import java.util.function.BiConsumer;
@@ -31,7 +35,7 @@ public final class TestEnvironments {
     return of(clock, appendBudget, metrics, onFatal, (millis, task) -> task.run());
   }
 
-  static PartitionEnvironment of(
+  public static PartitionEnvironment of(
       ClusterClock clock,
       ByteBudget appendBudget,
       PartitionMetrics metrics,

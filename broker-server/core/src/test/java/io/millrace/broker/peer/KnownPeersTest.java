@@ -6,7 +6,7 @@ import io.millrace.broker.datadir.DataDirectory;
 import io.millrace.broker.datadir.MirroredProperties;
 import io.millrace.broker.io.Disk;
 import io.millrace.broker.io.LocalDisk;
-import io.millrace.broker.replica.BrokerStorage;
+import io.millrace.broker.replica.lifecycle.BrokerStorage;
 import io.millrace.protocol.message.PeerHelloRequest;
 import java.io.IOException;
 import java.nio.file.Path;

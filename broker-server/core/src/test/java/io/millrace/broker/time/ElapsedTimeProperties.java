@@ -2,7 +2,7 @@ package io.millrace.broker.time;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import io.millrace.broker.io.SimulatedDisk;
+import io.millrace.simulation.platform.SimulatedDisk;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.util.ArrayList;

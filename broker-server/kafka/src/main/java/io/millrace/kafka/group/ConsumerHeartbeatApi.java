@@ -6,10 +6,10 @@ import static org.apache.kafka.common.requests.ConsumerGroupHeartbeatRequest.LEA
 import static org.apache.kafka.common.requests.ConsumerGroupHeartbeatRequest.LEAVE_GROUP_STATIC_MEMBER_EPOCH;
 
 import io.millrace.auth.Permission;
-import io.millrace.broker.cluster.metadata.MemberEntry;
-import io.millrace.broker.cluster.metadata.MetadataState;
+import io.millrace.broker.cluster.metadata.state.MemberEntry;
+import io.millrace.broker.cluster.metadata.state.MetadataState;
 import io.millrace.broker.limit.Limit;
-import io.millrace.broker.state.GroupNames;
+import io.millrace.broker.partition.state.GroupNames;
 import io.millrace.kafka.group.MemberFields.Matches;
 import io.millrace.kafka.protocol.Futures;
 import io.millrace.kafka.protocol.GroupSettings;

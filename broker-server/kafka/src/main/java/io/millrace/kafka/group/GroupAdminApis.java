@@ -3,7 +3,7 @@ package io.millrace.kafka.group;
 import static java.util.concurrent.CompletableFuture.completedFuture;
 
 import io.millrace.auth.Permission;
-import io.millrace.broker.cluster.metadata.ConsumerGroupEntry;
+import io.millrace.broker.cluster.metadata.state.ConsumerGroupEntry;
 import io.millrace.kafka.protocol.ApiErrors;
 import io.millrace.kafka.protocol.Caller;
 import io.millrace.kafka.protocol.Futures;

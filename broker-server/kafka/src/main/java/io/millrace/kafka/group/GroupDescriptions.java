@@ -1,11 +1,11 @@
 package io.millrace.kafka.group;
 
 import io.millrace.auth.Permission;
-import io.millrace.broker.cluster.metadata.ConsumerGroupEntry;
-import io.millrace.broker.cluster.metadata.MemberEntry;
-import io.millrace.broker.cluster.metadata.MetadataState;
-import io.millrace.broker.cluster.metadata.PartitionKey;
-import io.millrace.broker.cluster.metadata.TopicEntry;
+import io.millrace.broker.cluster.metadata.state.ConsumerGroupEntry;
+import io.millrace.broker.cluster.metadata.state.MemberEntry;
+import io.millrace.broker.cluster.metadata.state.MetadataState;
+import io.millrace.broker.cluster.metadata.state.PartitionKey;
+import io.millrace.broker.cluster.metadata.state.TopicEntry;
 import io.millrace.broker.common.Uuids;
 import io.millrace.kafka.protocol.Caller;
 import io.millrace.kafka.protocol.Ids;

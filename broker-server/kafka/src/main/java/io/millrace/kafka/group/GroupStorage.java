@@ -1,7 +1,7 @@
 package io.millrace.kafka.group;
 
 import io.millrace.broker.cluster.message.MetadataCommand;
-import io.millrace.broker.cluster.metadata.PartitionKey;
+import io.millrace.broker.cluster.metadata.state.PartitionKey;
 import io.millrace.common.ErrorCode;
 import io.millrace.protocol.message.OffsetFetchResult;
 import java.util.Collection;

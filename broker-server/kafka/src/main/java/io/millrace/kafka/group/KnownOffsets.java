@@ -1,8 +1,8 @@
 package io.millrace.kafka.group;
 
-import io.millrace.broker.cluster.metadata.ConsumerGroupEntry;
-import io.millrace.broker.cluster.metadata.PartitionKey;
-import io.millrace.broker.cluster.metadata.UsedPartitions;
+import io.millrace.broker.cluster.metadata.state.ConsumerGroupEntry;
+import io.millrace.broker.cluster.metadata.state.PartitionKey;
+import io.millrace.broker.cluster.metadata.state.UsedPartitions;
 import io.millrace.broker.common.ByteBudget;
 import java.util.Collection;
 import java.util.HashMap;

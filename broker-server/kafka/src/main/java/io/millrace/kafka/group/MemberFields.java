@@ -2,7 +2,7 @@ package io.millrace.kafka.group;
 
 import static java.util.Objects.requireNonNullElse;
 
-import io.millrace.broker.cluster.metadata.MemberEntry;
+import io.millrace.broker.cluster.metadata.state.MemberEntry;
 import io.millrace.kafka.protocol.KafkaRequest;
 import java.util.List;
 import java.util.Map;

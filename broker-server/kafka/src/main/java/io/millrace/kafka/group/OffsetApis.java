@@ -1,9 +1,9 @@
 package io.millrace.kafka.group;
 
 import io.millrace.auth.Permission;
-import io.millrace.broker.cluster.metadata.ConsumerGroupEntry;
-import io.millrace.broker.cluster.metadata.PartitionKey;
-import io.millrace.broker.cluster.metadata.TopicEntry;
+import io.millrace.broker.cluster.metadata.state.ConsumerGroupEntry;
+import io.millrace.broker.cluster.metadata.state.PartitionKey;
+import io.millrace.broker.cluster.metadata.state.TopicEntry;
 import io.millrace.broker.common.Account;
 import io.millrace.broker.limit.Limit;
 import io.millrace.kafka.protocol.Caller;

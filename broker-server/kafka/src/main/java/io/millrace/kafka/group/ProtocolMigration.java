@@ -1,9 +1,9 @@
 package io.millrace.kafka.group;
 
-import io.millrace.broker.cluster.metadata.ConsumerGroupEntry;
-import io.millrace.broker.cluster.metadata.MemberEntry;
-import io.millrace.broker.cluster.metadata.PartitionKey;
 import io.millrace.broker.cluster.metadata.message.ClassicMemberImage;
+import io.millrace.broker.cluster.metadata.state.ConsumerGroupEntry;
+import io.millrace.broker.cluster.metadata.state.MemberEntry;
+import io.millrace.broker.cluster.metadata.state.PartitionKey;
 import io.millrace.broker.group.GroupFootprint;
 import java.util.ArrayList;
 import java.util.List;

@@ -4,12 +4,12 @@ import static io.millrace.broker.common.Futures.byKey;
 import static io.millrace.broker.common.Futures.inOrder;
 
 import io.millrace.broker.cluster.message.MetadataCommand;
-import io.millrace.broker.cluster.metadata.ConsumerGroupEntry;
-import io.millrace.broker.cluster.metadata.MemberEntry;
-import io.millrace.broker.cluster.metadata.PartitionKey;
-import io.millrace.broker.cluster.metadata.UsedPartitions;
 import io.millrace.broker.cluster.metadata.message.ClassicGroupImage;
 import io.millrace.broker.cluster.metadata.message.UpdateGroup;
+import io.millrace.broker.cluster.metadata.state.ConsumerGroupEntry;
+import io.millrace.broker.cluster.metadata.state.MemberEntry;
+import io.millrace.broker.cluster.metadata.state.PartitionKey;
+import io.millrace.broker.cluster.metadata.state.UsedPartitions;
 import io.millrace.broker.common.ByteBudget;
 import io.millrace.broker.common.FatalErrorHandler;
 import io.millrace.common.ErrorCode;

@@ -4,8 +4,8 @@ import static io.millrace.broker.common.Futures.byKey;
 import static io.millrace.broker.common.Futures.inOrder;
 import static java.util.concurrent.CompletableFuture.completedFuture;
 
-import io.millrace.broker.cluster.metadata.MemberEntry;
-import io.millrace.broker.cluster.metadata.PartitionKey;
+import io.millrace.broker.cluster.metadata.state.MemberEntry;
+import io.millrace.broker.cluster.metadata.state.PartitionKey;
 import io.millrace.broker.common.FatalErrorHandler;
 import io.millrace.broker.group.Heartbeat;
 import io.millrace.broker.limit.Quota;

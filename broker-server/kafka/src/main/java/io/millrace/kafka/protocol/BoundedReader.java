@@ -1,6 +1,6 @@
 package io.millrace.kafka.protocol;
 
-import io.millrace.broker.cluster.metadata.TopicSettingsRules;
+import io.millrace.broker.cluster.metadata.state.TopicSettingsRules;
 import java.nio.ByteBuffer;
 import java.util.ArrayList;
 import java.util.List;

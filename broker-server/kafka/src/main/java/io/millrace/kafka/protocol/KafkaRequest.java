@@ -1,8 +1,8 @@
 package io.millrace.kafka.protocol;
 
 import io.millrace.broker.api.Connection;
-import io.millrace.broker.cluster.metadata.BrokerEntry;
-import io.millrace.broker.cluster.metadata.ClientAddresses;
+import io.millrace.broker.cluster.metadata.state.BrokerEntry;
+import io.millrace.broker.cluster.metadata.state.ClientAddresses;
 import io.millrace.broker.config.HostPort;
 import org.apache.kafka.common.protocol.ApiMessage;
 

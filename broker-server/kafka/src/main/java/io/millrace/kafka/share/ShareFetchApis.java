@@ -9,13 +9,13 @@ import static org.apache.kafka.common.requests.ShareRequestMetadata.INITIAL_EPOC
 
 import io.millrace.auth.Permission;
 import io.millrace.broker.BrokerServices;
-import io.millrace.broker.cluster.metadata.TopicEntry;
+import io.millrace.broker.cluster.metadata.state.TopicEntry;
 import io.millrace.broker.common.Failure;
 import io.millrace.broker.common.RejectedException;
 import io.millrace.broker.common.Status;
 import io.millrace.broker.common.Uuids;
 import io.millrace.broker.partition.Partition;
-import io.millrace.broker.state.GroupNames;
+import io.millrace.broker.partition.state.GroupNames;
 import io.millrace.kafka.protocol.ApiErrors;
 import io.millrace.kafka.protocol.ApiTable;
 import io.millrace.kafka.protocol.BudgetedResponse;
@@ -34,7 +34,7 @@ import io.millrace.protocol.message.Settlement;
 import io.millrace.queue.QueueApis;
 import io.millrace.queue.QueueApis.Delivery;
 import io.millrace.queue.QueueApis.Source;
-import io.millrace.queue.Received;
+import io.millrace.queue.engine.Received;
 import java.nio.ByteBuffer;
 import java.util.ArrayList;
 import java.util.Iterator;

@@ -1,7 +1,7 @@
 package io.millrace.kafka.share;
 
 import io.millrace.broker.api.Connection;
-import io.millrace.broker.cluster.metadata.TopicSettingsRules;
+import io.millrace.broker.cluster.metadata.state.TopicSettingsRules;
 import io.millrace.broker.common.Account;
 import io.millrace.broker.common.SharedBudget;
 import java.util.BitSet;

@@ -3,10 +3,10 @@ package io.millrace.kafka.group;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import com.google.protobuf.Message;
-import io.millrace.broker.cluster.metadata.ConsumerGroupEntry;
-import io.millrace.broker.cluster.metadata.PartitionKey;
 import io.millrace.broker.cluster.metadata.message.ClassicGroupImage;
 import io.millrace.broker.cluster.metadata.message.UpdateGroup;
+import io.millrace.broker.cluster.metadata.state.ConsumerGroupEntry;
+import io.millrace.broker.cluster.metadata.state.PartitionKey;
 import io.millrace.broker.group.ClusterTopics;
 import io.millrace.broker.group.Effect;
 import io.millrace.broker.group.GroupCoordinator;

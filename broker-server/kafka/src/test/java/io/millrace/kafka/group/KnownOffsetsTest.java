@@ -2,10 +2,10 @@ package io.millrace.kafka.group;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import io.millrace.broker.cluster.metadata.ConsumerGroupEntry;
-import io.millrace.broker.cluster.metadata.PartitionKey;
-import io.millrace.broker.cluster.metadata.UsedPartitions;
 import io.millrace.broker.cluster.metadata.message.GroupStateImage;
+import io.millrace.broker.cluster.metadata.state.ConsumerGroupEntry;
+import io.millrace.broker.cluster.metadata.state.PartitionKey;
+import io.millrace.broker.cluster.metadata.state.UsedPartitions;
 import io.millrace.broker.common.ByteBudget;
 import java.util.List;
 import java.util.UUID;

@@ -42,10 +42,10 @@ class LimitsReferenceTest {
     for (String owner :
         List.of(
             "broker.limit.Limit",
-            "queue.Queues",
+            "queue.state.Queues",
             "transaction.TransactionExtension",
             "auth.Users",
-            "kafka.DynamicConfigs")) {
+            "kafka.config.DynamicConfigs")) {
       for (Field field : Class.forName("io.millrace." + owner).getDeclaredFields()) {
         if (field.getType() == Limit.class) {
           field.setAccessible(true);

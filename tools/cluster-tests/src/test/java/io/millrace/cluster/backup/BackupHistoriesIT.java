@@ -3,7 +3,7 @@ package io.millrace.cluster.backup;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
-import io.millrace.broker.cluster.metadata.TopicEntry;
+import io.millrace.broker.cluster.metadata.state.TopicEntry;
 import io.millrace.broker.io.LocalDisk;
 import io.millrace.client.MillraceClient;
 import io.millrace.client.admin.OffsetSpec;

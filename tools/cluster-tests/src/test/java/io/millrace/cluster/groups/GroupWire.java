@@ -3,7 +3,7 @@ package io.millrace.cluster.groups;
 import com.google.protobuf.ByteString;
 import com.google.protobuf.Message;
 import com.google.protobuf.Parser;
-import io.millrace.broker.cluster.metadata.TopicEntry;
+import io.millrace.broker.cluster.metadata.state.TopicEntry;
 import io.millrace.broker.common.Uuids;
 import io.millrace.broker.net.RawClient;
 import io.millrace.common.ErrorCode;

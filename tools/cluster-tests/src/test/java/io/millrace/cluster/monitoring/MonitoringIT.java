@@ -12,7 +12,7 @@ import io.millrace.client.producer.ProducerRecord;
 import io.millrace.client.queue.QueueConsumerConfig;
 import io.millrace.client.queue.QueueRecord;
 import io.millrace.common.TopicPartition;
-import io.millrace.kafka.KafkaSettings;
+import io.millrace.kafka.config.KafkaSettings;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;

@@ -3,7 +3,6 @@ package io.millrace.cluster.monitoring;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
-import io.millrace.broker.io.SimulatedDisk;
 import io.millrace.client.MillraceClient;
 import io.millrace.client.admin.OffsetSpec;
 import io.millrace.client.admin.TopicSpec;
@@ -13,6 +12,7 @@ import io.millrace.client.errors.PermanentFailureException;
 import io.millrace.client.producer.ProducerRecord;
 import io.millrace.client.serialization.Serdes;
 import io.millrace.embedded.ClusterFixture;
+import io.millrace.simulation.platform.SimulatedDisk;
 import java.io.IOException;
 import java.net.URI;
 import java.net.http.HttpClient;

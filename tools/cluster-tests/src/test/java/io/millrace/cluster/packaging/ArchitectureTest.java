@@ -30,8 +30,8 @@ class ArchitectureTest {
   /** The broker's layers, from top to bottom. */
   private static final List<String> LAYERS =
       Stream.of(
-              ("net admin api monitor growth replica.. cluster.controller group cluster cluster.metadata"
-                      + " fetch partition partition.growth state raft.. peer time credentials datadir log.. io limit config common")
+              ("net admin api monitor growth replica.. cluster.controller group cluster cluster.metadata.."
+                      + " fetch partition.. raft.. peer time credentials datadir log.. io limit config common")
                   .split(" "))
           .map(name -> "io.millrace.broker." + name)
           .toList();
@@ -102,7 +102,7 @@ class ArchitectureTest {
         .resideInAnyPackage(
             "io.millrace.broker.*..",
             "io.millrace.auth",
-            "io.millrace.queue",
+            "io.millrace.queue..",
             "io.millrace.transaction",
             "io.millrace.journal",
             "io.millrace.backup")
@@ -122,7 +122,7 @@ class ArchitectureTest {
         .resideInAnyPackage(
             "io.millrace.broker..",
             "io.millrace.auth",
-            "io.millrace.queue",
+            "io.millrace.queue..",
             "io.millrace.transaction",
             "io.millrace.journal",
             "io.millrace.backup")
@@ -201,7 +201,7 @@ class ArchitectureTest {
         .resideInAnyPackage(
             "io.millrace.broker..",
             "io.millrace.auth",
-            "io.millrace.queue",
+            "io.millrace.queue..",
             "io.millrace.transaction",
             "io.millrace.journal",
             "io.millrace.backup",

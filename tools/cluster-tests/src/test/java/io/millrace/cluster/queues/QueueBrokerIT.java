@@ -32,7 +32,7 @@ import io.millrace.embedded.ClusterFixture;
 import io.millrace.protocol.message.QueueReceiveRequest;
 import io.millrace.queue.QueueApis;
 import io.millrace.queue.QueueExtension;
-import io.millrace.queue.Received;
+import io.millrace.queue.engine.Received;
 import java.io.IOException;
 import java.lang.ref.WeakReference;
 import java.net.HttpURLConnection;

@@ -5,9 +5,9 @@ import static org.awaitility.Awaitility.await;
 
 import io.millrace.broker.BrokerInternals;
 import io.millrace.broker.BrokerServices;
-import io.millrace.broker.cluster.metadata.RaftGroupId;
+import io.millrace.broker.cluster.metadata.state.RaftGroupId;
 import io.millrace.broker.config.BrokerConfig;
-import io.millrace.broker.raft.Replica;
+import io.millrace.broker.replica.Replica;
 import io.millrace.embedded.ClusterFixture;
 import java.io.IOException;
 import java.util.List;

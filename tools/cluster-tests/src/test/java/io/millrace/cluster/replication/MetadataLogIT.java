@@ -2,7 +2,7 @@ package io.millrace.cluster.replication;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import io.millrace.broker.cluster.metadata.MetadataState;
+import io.millrace.broker.cluster.metadata.state.MetadataState;
 import io.millrace.broker.net.RawClient;
 import io.millrace.client.MillraceClient;
 import io.millrace.client.admin.TopicSpec;

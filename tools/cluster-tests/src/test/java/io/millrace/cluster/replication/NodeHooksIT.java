@@ -9,7 +9,7 @@ import com.alipay.sofa.jraft.core.NodeImpl;
 import com.alipay.sofa.jraft.entity.PeerId;
 import io.millrace.broker.raft.ProposalFailure;
 import io.millrace.broker.raft.RaftGroup;
-import io.millrace.broker.raft.Replica;
+import io.millrace.broker.replica.Replica;
 import io.millrace.embedded.ClusterFixture;
 import io.millrace.jraft.NodeHooks;
 import java.nio.ByteBuffer;

@@ -3,7 +3,7 @@ package io.millrace.cluster.replication;
 import ch.qos.logback.classic.Logger;
 import ch.qos.logback.classic.spi.ILoggingEvent;
 import ch.qos.logback.core.read.ListAppender;
-import io.millrace.broker.replica.LeaderTransfers;
+import io.millrace.broker.replica.lifecycle.LeaderTransfers;
 import io.millrace.client.admin.TopicSpec;
 import io.millrace.client.producer.ProducerRecord;
 import io.millrace.embedded.ClusterFixture;

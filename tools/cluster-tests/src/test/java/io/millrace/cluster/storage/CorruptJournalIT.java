@@ -5,8 +5,8 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import io.millrace.broker.BrokerInternals;
 import io.millrace.broker.datadir.DataLayout;
-import io.millrace.broker.io.SimulatedDisk;
 import io.millrace.client.admin.FsyncPolicy;
+import io.millrace.simulation.platform.SimulatedDisk;
 import java.nio.file.Path;
 import java.util.Arrays;
 import org.junit.jupiter.api.Tag;

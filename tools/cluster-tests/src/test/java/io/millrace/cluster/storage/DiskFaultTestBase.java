@@ -2,7 +2,6 @@ package io.millrace.cluster.storage;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import io.millrace.broker.io.SimulatedDisk;
 import io.millrace.broker.log.FsyncPolicy;
 import io.millrace.broker.log.LogConfig;
 import io.millrace.broker.log.LogFixtures;
@@ -20,6 +19,7 @@ import io.millrace.client.producer.RecordMetadata;
 import io.millrace.embedded.ClusterFixture;
 import io.millrace.protocol.message.ReplicaHealth;
 import io.millrace.protocol.message.ReplicaStatus;
+import io.millrace.simulation.platform.SimulatedDisk;
 import io.millrace.tools.TestTerminal;
 import java.io.IOException;
 import java.nio.charset.StandardCharsets;

@@ -2,7 +2,6 @@ package io.millrace.cluster.storage;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import io.millrace.broker.io.SimulatedDisk;
 import io.millrace.client.MillraceClient;
 import io.millrace.client.admin.FsyncPolicy;
 import io.millrace.client.admin.TopicSpec;
@@ -11,6 +10,7 @@ import io.millrace.client.producer.ProducerRecord;
 import io.millrace.embedded.ClusterFixture;
 import io.millrace.protocol.message.ReplicaHealth;
 import io.millrace.protocol.message.ReplicaStatus;
+import io.millrace.simulation.platform.SimulatedDisk;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Path;
 import java.time.Duration;

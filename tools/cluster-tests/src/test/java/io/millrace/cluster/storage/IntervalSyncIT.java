@@ -1,12 +1,12 @@
 package io.millrace.cluster.storage;
 
-import io.millrace.broker.io.SimulatedDisk;
 import io.millrace.client.MillraceClient;
 import io.millrace.client.admin.FsyncPolicy;
 import io.millrace.client.admin.TopicSpec;
 import io.millrace.client.producer.Producer;
 import io.millrace.client.producer.ProducerRecord;
 import io.millrace.embedded.ClusterFixture;
+import io.millrace.simulation.platform.SimulatedDisk;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.Set;

@@ -2,13 +2,13 @@ package io.millrace.cluster.storage;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import io.millrace.broker.io.SimulatedDisk;
 import io.millrace.client.MillraceClient;
 import io.millrace.client.admin.FsyncPolicy;
 import io.millrace.cluster.replication.SteadyLoad;
 import io.millrace.common.TopicPartition;
 import io.millrace.protocol.message.ReplicaHealth;
 import io.millrace.protocol.message.ReplicaStatus;
+import io.millrace.simulation.platform.SimulatedDisk;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.function.Predicate;

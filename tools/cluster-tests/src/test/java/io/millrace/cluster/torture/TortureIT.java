@@ -3,12 +3,12 @@ package io.millrace.cluster.torture;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import io.millrace.client.admin.FsyncPolicy;
-import io.millrace.tools.fault.torture.Fault;
-import io.millrace.tools.fault.torture.Report;
-import io.millrace.tools.fault.torture.Setup;
-import io.millrace.tools.fault.torture.Step;
-import io.millrace.tools.fault.torture.Step.Then;
 import io.millrace.tools.fault.torture.Torture;
+import io.millrace.tools.fault.torture.cluster.Fault;
+import io.millrace.tools.fault.torture.cluster.Setup;
+import io.millrace.tools.fault.torture.cluster.Step;
+import io.millrace.tools.fault.torture.cluster.Step.Then;
+import io.millrace.tools.fault.torture.report.Report;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;

@@ -1,7 +1,7 @@
 package io.millrace.tools.backup;
 
 import com.google.protobuf.ByteString;
-import io.millrace.broker.state.ControlEntry;
+import io.millrace.broker.partition.state.ControlEntry;
 import io.millrace.protocol.batch.BatchHeader;
 import io.millrace.protocol.batch.ControlBatch;
 import io.millrace.protocol.batch.ControlType;

@@ -4,7 +4,7 @@ import io.millrace.backup.UploadedReplica;
 import io.millrace.backup.message.CapturedReplica;
 import io.millrace.backup.message.RestorePlan;
 import io.millrace.backup.message.RestoreProgress;
-import io.millrace.broker.state.message.TimeEntry;
+import io.millrace.broker.partition.message.TimeEntry;
 import io.millrace.common.MillraceException;
 import io.millrace.protocol.batch.BatchHeader;
 import io.millrace.protocol.batch.ControlBatch;

@@ -6,7 +6,7 @@ import io.millrace.backup.message.RestorePlan;
 import io.millrace.backup.message.RestoreProgress;
 import io.millrace.backup.message.RestoreSpec;
 import io.millrace.broker.cluster.message.TopicImage;
-import io.millrace.broker.cluster.metadata.TopicSettingsRules;
+import io.millrace.broker.cluster.metadata.state.TopicSettingsRules;
 import io.millrace.client.admin.OffsetSpec;
 import io.millrace.common.MillraceException;
 import io.millrace.common.TopicPartition;

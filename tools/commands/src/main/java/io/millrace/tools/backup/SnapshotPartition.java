@@ -4,7 +4,7 @@ import com.google.protobuf.ByteString;
 import io.millrace.backup.message.CapturedReplica;
 import io.millrace.backup.message.Cut;
 import io.millrace.broker.cluster.message.TopicImage;
-import io.millrace.broker.cluster.metadata.ReplicaId;
+import io.millrace.broker.cluster.metadata.state.ReplicaId;
 import io.millrace.broker.common.Uuids;
 import io.millrace.protocol.batch.Crc32c;
 import io.millrace.protocol.message.CompactedInfo;

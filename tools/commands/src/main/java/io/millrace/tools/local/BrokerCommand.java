@@ -8,7 +8,7 @@ import io.millrace.broker.credentials.ClusterSecretFile;
 import io.millrace.broker.datadir.DataDirectory;
 import io.millrace.broker.io.Disk;
 import io.millrace.broker.io.LocalDisk;
-import io.millrace.broker.replica.BrokerStorage;
+import io.millrace.broker.replica.lifecycle.BrokerStorage;
 import io.millrace.tools.cli.BaseCommand;
 import io.millrace.tools.cli.CommandException;
 import io.millrace.tools.cli.Subcommand;

@@ -11,7 +11,7 @@ import io.millrace.broker.io.Disk;
 import io.millrace.broker.io.DiskSpace;
 import io.millrace.broker.io.LocalDisk;
 import io.millrace.broker.io.PrivateFiles;
-import io.millrace.broker.replica.BrokerStorage;
+import io.millrace.broker.replica.lifecycle.BrokerStorage;
 import io.millrace.client.ClientConfig;
 import io.millrace.client.MillraceClient;
 import io.millrace.inspect.ClusterHealth;

@@ -1,6 +1,6 @@
 package io.millrace.tools.partition;
 
-import io.millrace.broker.cluster.metadata.ReplicaId;
+import io.millrace.broker.cluster.metadata.state.ReplicaId;
 import io.millrace.client.admin.TopicDescription;
 import io.millrace.common.MillraceException;
 import io.millrace.inspect.Formats;

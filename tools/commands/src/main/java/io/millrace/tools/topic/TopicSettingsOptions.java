@@ -1,6 +1,6 @@
 package io.millrace.tools.topic;
 
-import io.millrace.broker.cluster.metadata.TopicSettingsRules;
+import io.millrace.broker.cluster.metadata.state.TopicSettingsRules;
 import io.millrace.client.admin.TopicDescription;
 import io.millrace.client.admin.TopicSpec;
 import io.millrace.tools.cli.CommandException;

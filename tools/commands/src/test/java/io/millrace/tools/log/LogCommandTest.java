@@ -12,7 +12,7 @@ import io.millrace.broker.datadir.DataLayout;
 import io.millrace.broker.io.LocalDisk;
 import io.millrace.broker.log.LogConfig;
 import io.millrace.broker.raft.storage.HardStateStore;
-import io.millrace.broker.replica.BrokerStorage;
+import io.millrace.broker.replica.lifecycle.BrokerStorage;
 import io.millrace.tools.TestTerminal;
 import io.millrace.tools.cli.ExitCodes;
 import java.io.IOException;

@@ -5,7 +5,7 @@ import io.millrace.broker.Extensions;
 import io.millrace.broker.config.BrokerConfig;
 import io.millrace.broker.credentials.ClusterSecretFile;
 import io.millrace.broker.io.LocalDisk;
-import io.millrace.broker.replica.BrokerStorage;
+import io.millrace.broker.replica.lifecycle.BrokerStorage;
 import io.millrace.tools.MillraceCommand;
 import io.millrace.tools.cli.Terminal;
 import java.io.ByteArrayInputStream;

@@ -34,7 +34,7 @@ import io.millrace.protocol.message.TopicChanges;
 import io.millrace.protocol.message.TopicInfo;
 import io.millrace.simulation.platform.SimulatedProcess;
 import io.millrace.tools.fault.Violation;
-import io.millrace.tools.fault.torture.History;
+import io.millrace.tools.fault.torture.report.History;
 import java.nio.ByteBuffer;
 import java.util.ArrayList;
 import java.util.EnumSet;

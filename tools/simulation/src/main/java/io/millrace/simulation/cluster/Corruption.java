@@ -2,9 +2,9 @@ package io.millrace.simulation.cluster;
 
 import io.millrace.broker.datadir.DataLayout;
 import io.millrace.broker.io.DiskFile;
-import io.millrace.broker.io.SimulatedDisk;
 import io.millrace.broker.log.segment.SegmentName;
 import io.millrace.protocol.batch.BatchHeader;
+import io.millrace.simulation.platform.SimulatedDisk;
 import java.io.IOException;
 import java.io.UncheckedIOException;
 import java.nio.ByteBuffer;

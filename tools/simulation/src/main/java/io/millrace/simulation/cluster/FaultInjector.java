@@ -1,6 +1,5 @@
 package io.millrace.simulation.cluster;
 
-import io.millrace.broker.io.SimulatedDisk;
 import io.millrace.protocol.frame.ApiKind;
 import io.millrace.protocol.message.FaultsAction;
 import io.millrace.protocol.message.FlowFaults;
@@ -10,9 +9,10 @@ import io.millrace.protocol.message.PartitionMove;
 import io.millrace.protocol.message.ReassignAction;
 import io.millrace.protocol.message.ReassignRequest;
 import io.millrace.protocol.message.TopicChanges;
+import io.millrace.simulation.platform.SimulatedDisk;
 import io.millrace.simulation.platform.SimulatedNetwork;
-import io.millrace.tools.fault.torture.Fault;
-import io.millrace.tools.fault.torture.Step;
+import io.millrace.tools.fault.torture.cluster.Fault;
+import io.millrace.tools.fault.torture.cluster.Step;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Collections;

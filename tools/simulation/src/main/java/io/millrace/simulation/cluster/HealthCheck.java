@@ -1,6 +1,6 @@
 package io.millrace.simulation.cluster;
 
-import io.millrace.broker.cluster.metadata.RaftGroupId;
+import io.millrace.broker.cluster.metadata.state.RaftGroupId;
 import io.millrace.broker.common.RejectedException;
 import io.millrace.common.MillraceException;
 import io.millrace.protocol.frame.ApiKind;

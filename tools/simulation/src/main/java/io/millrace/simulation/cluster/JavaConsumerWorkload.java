@@ -19,7 +19,7 @@ import io.millrace.common.TopicPartition;
 import io.millrace.protocol.message.OffsetFetchResult;
 import io.millrace.simulation.Feature;
 import io.millrace.tools.fault.Violation;
-import io.millrace.tools.fault.torture.History;
+import io.millrace.tools.fault.torture.report.History;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.HashMap;

@@ -6,7 +6,7 @@ import io.millrace.client.producer.ProducerRecord;
 import io.millrace.common.ErrorCode;
 import io.millrace.common.MillraceException;
 import io.millrace.simulation.Feature;
-import io.millrace.tools.fault.torture.History;
+import io.millrace.tools.fault.torture.report.History;
 import java.util.HashMap;
 import java.util.LinkedHashMap;
 import java.util.Map;

@@ -1,7 +1,7 @@
 package io.millrace.simulation.cluster;
 
 import com.google.protobuf.InvalidProtocolBufferException;
-import io.millrace.broker.state.message.BarrierEntry;
+import io.millrace.broker.partition.message.BarrierEntry;
 import io.millrace.protocol.batch.ControlBatch;
 import io.millrace.protocol.batch.ControlType;
 import io.millrace.protocol.batch.InvalidBatchException;

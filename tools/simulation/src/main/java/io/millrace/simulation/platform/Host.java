@@ -1,6 +1,5 @@
 package io.millrace.simulation.platform;
 
-import io.millrace.broker.io.SimulatedDisk;
 import java.net.InetSocketAddress;
 import java.time.Instant;
 import java.util.concurrent.TimeUnit;

@@ -2,10 +2,10 @@ package io.millrace.broker.cluster.controller;
 
 import io.millrace.broker.cluster.LeaderDirectory;
 import io.millrace.broker.cluster.MetadataService;
-import io.millrace.broker.cluster.metadata.BrokerEntry;
 import io.millrace.broker.cluster.metadata.MetadataCommands;
 import io.millrace.broker.cluster.metadata.MetadataRaftGroup;
-import io.millrace.broker.cluster.metadata.MetadataState;
+import io.millrace.broker.cluster.metadata.state.BrokerEntry;
+import io.millrace.broker.cluster.metadata.state.MetadataState;
 import io.millrace.broker.common.BrokerExecutors;
 import io.millrace.broker.common.ControlLoop;
 import java.util.function.IntPredicate;

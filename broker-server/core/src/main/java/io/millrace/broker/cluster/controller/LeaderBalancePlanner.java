@@ -2,7 +2,7 @@ package io.millrace.broker.cluster.controller;
 
 import static java.util.Objects.requireNonNull;
 
-import io.millrace.broker.cluster.metadata.RaftGroupId;
+import io.millrace.broker.cluster.metadata.state.RaftGroupId;
 import java.util.Collection;
 import java.util.HashMap;
 import java.util.List;

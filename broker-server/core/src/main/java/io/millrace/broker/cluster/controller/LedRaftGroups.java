@@ -1,7 +1,7 @@
 package io.millrace.broker.cluster.controller;
 
-import io.millrace.broker.cluster.metadata.RaftGroupId;
-import io.millrace.broker.cluster.metadata.RaftMember;
+import io.millrace.broker.cluster.metadata.state.RaftGroupId;
+import io.millrace.broker.cluster.metadata.state.RaftMember;
 import io.millrace.broker.common.Status;
 import java.util.Collection;
 import java.util.List;

@@ -1,9 +1,9 @@
 package io.millrace.broker.cluster.controller;
 
-import io.millrace.broker.cluster.metadata.PartitionEntry;
-import io.millrace.broker.cluster.metadata.RaftMember;
-import io.millrace.broker.cluster.metadata.ReplicaEntry;
-import io.millrace.broker.cluster.metadata.ReplicaEntry.Role;
+import io.millrace.broker.cluster.metadata.state.PartitionEntry;
+import io.millrace.broker.cluster.metadata.state.RaftMember;
+import io.millrace.broker.cluster.metadata.state.ReplicaEntry;
+import io.millrace.broker.cluster.metadata.state.ReplicaEntry.Role;
 import java.util.ArrayList;
 import java.util.Comparator;
 import java.util.List;

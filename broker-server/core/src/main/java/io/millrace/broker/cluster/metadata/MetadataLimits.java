@@ -1,6 +1,14 @@
 package io.millrace.broker.cluster.metadata;
 
 import io.millrace.broker.cluster.message.MetadataCommand;
+import io.millrace.broker.cluster.metadata.state.BrokerEntry;
+import io.millrace.broker.cluster.metadata.state.MetadataPart;
+import io.millrace.broker.cluster.metadata.state.MetadataResults;
+import io.millrace.broker.cluster.metadata.state.MetadataState;
+import io.millrace.broker.cluster.metadata.state.PartitionEntry;
+import io.millrace.broker.cluster.metadata.state.ReplicaEntry;
+import io.millrace.broker.cluster.metadata.state.TopicEntry;
+import io.millrace.broker.cluster.metadata.transition.MetadataTransitions;
 import io.millrace.broker.config.BrokerConfig;
 import io.millrace.broker.limit.Limit;
 import io.millrace.broker.limit.LimitExceededException;

@@ -1,6 +1,8 @@
 package io.millrace.broker.cluster.metadata;
 
 import com.google.protobuf.ByteString;
+import io.millrace.broker.cluster.metadata.state.MetadataPart;
+import io.millrace.broker.cluster.metadata.state.MetadataState;
 
 /**
  * A second state machine on the metadata log, for the state of transactions. That state changes

@@ -1,6 +1,6 @@
 package io.millrace.broker.partition.growth;
 
-import io.millrace.broker.state.Barriers;
+import io.millrace.broker.partition.state.Barriers;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;

@@ -1,7 +1,7 @@
 package io.millrace.broker.replica.compaction;
 
 import io.millrace.broker.log.SegmentSummary;
-import io.millrace.broker.state.message.CleanPoint;
+import io.millrace.broker.partition.message.CleanPoint;
 import io.millrace.protocol.message.CompactedInfo;
 import io.millrace.protocol.message.TopicSettings;
 import java.util.List;

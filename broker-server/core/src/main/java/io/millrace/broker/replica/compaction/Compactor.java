@@ -7,7 +7,7 @@ import io.millrace.broker.log.compacted.CompactedFile;
 import io.millrace.broker.log.compacted.CompactedFileWriter;
 import io.millrace.broker.log.compacted.CompactedPrefix;
 import io.millrace.broker.log.compacted.message.Chunk;
-import io.millrace.broker.state.message.CleanPoint;
+import io.millrace.broker.partition.message.CleanPoint;
 import io.millrace.protocol.batch.BatchHeader;
 import io.millrace.protocol.batch.InvalidBatchException;
 import io.millrace.protocol.batch.RecordCursor;

@@ -5,7 +5,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import io.millrace.broker.cluster.Placement;
 import io.millrace.broker.cluster.controller.LeaderBalancePlanner.Candidate;
 import io.millrace.broker.cluster.controller.LeaderBalancePlanner.Move;
-import io.millrace.broker.cluster.metadata.RaftGroupId;
+import io.millrace.broker.cluster.metadata.state.RaftGroupId;
 import io.millrace.protocol.topic.Racks;
 import java.util.ArrayList;
 import java.util.HashMap;

@@ -3,7 +3,7 @@ package io.millrace.broker.replica.compaction;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import io.millrace.broker.log.SegmentSummary;
-import io.millrace.broker.state.message.CleanPoint;
+import io.millrace.broker.partition.message.CleanPoint;
 import io.millrace.protocol.message.CompactedInfo;
 import io.millrace.protocol.message.TopicSettings;
 import java.util.List;

@@ -1,0 +1,161 @@
+package io.millrace.broker.cluster.metadata.state;
+
+import java.util.ArrayList;
+import java.util.Comparator;
+import java.util.List;
+import java.util.function.Predicate;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * The target membership of a Raft group. Only {@code replicas} matters until the group is
+ * reassigned.
+ *
+ * @param replicas the preferred leader, then the other voters, then learners and leaving replicas
+ * @param initialVoters brokers in the group's first configuration. A replica with idx 0 must
+ *     bootstrap with exactly these, or it could form a separate group.
+ * @param lastIdx highest idx assigned so far
+ * @param changeTerm term of the leader that may change the membership; older leaders are fenced
+ * @param previousBrokers the assignment that cancelling restores, or empty. It is set until the
+ *     leader has reported that the Raft configuration matches the target.
+ * @param removed replicas that have left the configuration and whose directories may be deleted
+ * @param soleSurvivor the replica that must make itself the only voter in an unsafe recovery, or
+ *     null
+ */
+public record PartitionEntry(
+    List<ReplicaEntry> replicas,
+    List<Integer> initialVoters,
+    int lastIdx,
+    long changeTerm,
+    List<Integer> previousBrokers,
+    List<ReplicaEntry> removed,
+    @Nullable RaftMember soleSurvivor) {
+
+  static final Comparator<ReplicaEntry> BY_NAME =
+      Comparator.comparingInt(ReplicaEntry::broker).thenComparingInt(ReplicaEntry::idx);
+
+  public PartitionEntry {
+    replicas = List.copyOf(replicas);
+    initialVoters = List.copyOf(initialVoters);
+    previousBrokers = List.copyOf(previousBrokers);
+    removed = removed.stream().sorted(BY_NAME).toList();
+  }
+
+  /** Creates the entry of a new Raft group. */
+  public PartitionEntry(List<ReplicaEntry> replicas) {
+    this(
+        replicas,
+        replicas.stream().map(ReplicaEntry::broker).toList(),
+        0,
+        0,
+        List.of(),
+        List.of(),
+        null);
+  }
+
+  /** Returns the newest replica on a broker, or null. */
+  public @Nullable ReplicaEntry onBroker(int broker) {
+    ReplicaEntry found = null;
+    for (ReplicaEntry replica : replicas) {
+      if (replica.broker() == broker && (found == null || replica.idx() > found.idx())) {
+        found = replica;
+      }
+    }
+    return found;
+  }
+
+  /** Returns the replica, or null. */
+  public @Nullable ReplicaEntry replica(int broker, int idx) {
+    for (ReplicaEntry replica : replicas) {
+      if (replica.broker() == broker && replica.idx() == idx) {
+        return replica;
+      }
+    }
+    return null;
+  }
+
+  /** Returns the target voters, preferred leader first. */
+  public List<ReplicaEntry> voters() {
+    return replicas.stream().filter(r -> r.role() == ReplicaEntry.Role.VOTER).toList();
+  }
+
+  public List<Integer> voterBrokers() {
+    return voters().stream().map(ReplicaEntry::broker).toList();
+  }
+
+  public List<ReplicaEntry> leaving() {
+    return replicas.stream().filter(ReplicaEntry::isLeaving).toList();
+  }
+
+  /**
+   * Returns whether the idx was assigned in the past and the replica is no longer in the target.
+   */
+  public boolean isRetired(int broker, int idx) {
+    return idx <= lastIdx && replica(broker, idx) == null;
+  }
+
+  /** Returns whether a change of the assigned brokers is unfinished, and can be cancelled. */
+  public boolean isReassigning() {
+    return !previousBrokers.isEmpty();
+  }
+
+  /**
+   * Returns whether a replica is still waiting to be added or removed, because of a reassignment or
+   * because its data directory was replaced.
+   */
+  public boolean isChanging() {
+    return isReassigning() || !leaving().isEmpty();
+  }
+
+  /** Returns whether the number of voters is still on its way up or down. */
+  public boolean isResizing() {
+    return isReassigning() && previousBrokers.size() != voters().size();
+  }
+
+  /** Returns a target in which one member votes, and the other voters are learners. */
+  public PartitionEntry withOnlyVoter(RaftMember voter) {
+    List<ReplicaEntry> copy = new ArrayList<>(replicas);
+    copy.replaceAll(r -> r.isLeaving() ? r : r.withRole(ReplicaEntry.Role.LEARNER));
+    copy.replaceAll(r -> RaftMember.of(r).equals(voter) ? r.withRole(ReplicaEntry.Role.VOTER) : r);
+    return withReplicas(copy);
+  }
+
+  public PartitionEntry with(ReplicaEntry changed) {
+    List<ReplicaEntry> copy = new ArrayList<>(replicas);
+    copy.replaceAll(r -> r.broker() == changed.broker() && r.idx() == changed.idx() ? changed : r);
+    return withReplicas(copy);
+  }
+
+  public PartitionEntry withReplicas(List<ReplicaEntry> newReplicas) {
+    return new PartitionEntry(
+        newReplicas, initialVoters, lastIdx, changeTerm, previousBrokers, removed, soleSurvivor);
+  }
+
+  public PartitionEntry withLastIdx(int newLastIdx) {
+    return new PartitionEntry(
+        replicas, initialVoters, newLastIdx, changeTerm, previousBrokers, removed, soleSurvivor);
+  }
+
+  public PartitionEntry withChangeTerm(long newTerm) {
+    return new PartitionEntry(
+        replicas, initialVoters, lastIdx, newTerm, previousBrokers, removed, soleSurvivor);
+  }
+
+  public PartitionEntry withPreviousBrokers(List<Integer> brokers) {
+    return new PartitionEntry(
+        replicas, initialVoters, lastIdx, changeTerm, brokers, removed, soleSurvivor);
+  }
+
+  public PartitionEntry withRemoved(List<ReplicaEntry> newRemoved) {
+    return new PartitionEntry(
+        replicas, initialVoters, lastIdx, changeTerm, previousBrokers, newRemoved, soleSurvivor);
+  }
+
+  public PartitionEntry withSoleSurvivor(@Nullable RaftMember survivor) {
+    return new PartitionEntry(
+        replicas, initialVoters, lastIdx, changeTerm, previousBrokers, removed, survivor);
+  }
+
+  public PartitionEntry withoutRemoved(Predicate<ReplicaEntry> gone) {
+    return withRemoved(removed.stream().filter(gone.negate()).toList());
+  }
+}

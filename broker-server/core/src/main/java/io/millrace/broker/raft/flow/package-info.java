@@ -1,0 +1,5 @@
+/**
+ * Limits what the leaders on a broker send to each peer. Start with {@code SendBudget}, then read
+ * {@code FollowerFlow}.
+ */
+package io.millrace.broker.raft.flow;

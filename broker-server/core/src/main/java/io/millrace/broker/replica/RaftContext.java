@@ -1,0 +1,36 @@
+package io.millrace.broker.replica;
+
+import io.millrace.broker.common.BrokerExecutors;
+import io.millrace.broker.common.Scheduler;
+import io.millrace.broker.io.Disk;
+import io.millrace.broker.io.DiskLane;
+import io.millrace.broker.io.DiskSpace;
+import io.millrace.broker.io.RateThrottler;
+import io.millrace.broker.peer.PeerNetwork;
+import io.millrace.broker.raft.RaftSettings;
+import io.millrace.broker.raft.flow.SendBudgets;
+import io.millrace.broker.raft.storage.HardStateStore;
+import io.millrace.broker.raft.transport.QuietFollowers;
+import io.millrace.broker.raft.transport.RaftTransport;
+
+/**
+ * The services shared by all replicas of a broker.
+ *
+ * @param catchUpRate the limit shared by all lagging followers of this broker's leaders
+ * @param rebooted whether the machine has rebooted since the broker last ran, so that unsynced
+ *     writes may be lost
+ */
+public record RaftContext(
+    BrokerExecutors executors,
+    Scheduler scheduler,
+    Disk disk,
+    HardStateStore hardState,
+    PeerNetwork network,
+    RaftTransport requests,
+    QuietFollowers quietFollowers,
+    RaftSettings settings,
+    DiskSpace diskSpace,
+    DiskLane diskLane,
+    SendBudgets sendBudgets,
+    RateThrottler catchUpRate,
+    boolean rebooted) {}

@@ -1,0 +1,357 @@
+package io.millrace.broker.replica;
+
+import com.alipay.sofa.jraft.core.NodeImpl;
+import com.alipay.sofa.jraft.core.State;
+import com.alipay.sofa.jraft.entity.Task;
+import io.millrace.broker.log.PartitionLog;
+import io.millrace.broker.log.segment.CorruptLogException;
+import io.millrace.broker.raft.ProposalCallback;
+import io.millrace.broker.raft.ProposalFailure;
+import io.millrace.broker.raft.RaftGroup;
+import io.millrace.broker.raft.ReplicaStateMachine;
+import io.millrace.broker.raft.election.ElectionPolicy;
+import io.millrace.broker.raft.message.Checkpoint;
+import io.millrace.broker.raft.message.ConfigurationAt;
+import io.millrace.broker.raft.storage.ConfigurationHistory;
+import io.millrace.broker.raft.storage.HardStateMetaStorage;
+import io.millrace.broker.raft.storage.ReplicaFiles;
+import io.millrace.broker.raft.transport.PeerIds;
+import io.millrace.jraft.NodeHooks;
+import io.millrace.jraft.RaftPools;
+import java.io.IOException;
+import java.nio.ByteBuffer;
+import java.util.List;
+import java.util.Objects;
+import java.util.concurrent.CompletableFuture;
+import org.jspecify.annotations.Nullable;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/**
+ * A running member of a Raft group: a JRaft node, its log and its state machine. {@link
+ * ReplicaWiring} starts it. An instance cannot be restarted after {@link #stop}.
+ *
+ * <p>The way of one entry through the replicas of a group:
+ *
+ * <pre>
+ * leader                                  follower
+ * propose(batch)
+ *   the log appends it as entry 8   -&gt;    the log appends entry 8 and fsyncs
+ *   and fsyncs                      &lt;-    success
+ * two of three have it: commit 8
+ * the state machine applies 8, and
+ *   gets the proposal's callback    -&gt;    the next message says that 8 is committed
+ *                                         the state machine applies 8, without a callback
+ * </pre>
+ *
+ * <p>An I/O error, a diverged log or a state machine exception fails the replica. The first failure
+ * is reported to the owner, which stops the replica and then restarts or repairs it.
+ *
+ * <p>Threading: thread-safe. Stopping blocks on disk I/O.
+ */
+public final class Replica implements RaftGroup {
+
+  private static final Logger LOG = LoggerFactory.getLogger(Replica.class);
+
+  private final RaftContext context;
+  private final ReplicaSpec spec;
+  private final PartitionLog log;
+  private final ReplicaFailure failure;
+  private final ConfigurationHistory configurations;
+  private final ReplicaMembers members;
+  private final QuorumRounds rounds;
+  private final ElectionPolicy electionPolicy;
+  private final ProposalGate gate = new ProposalGate();
+  private final Runnable onStopped;
+  final HardStateMetaStorage metaStorage;
+  final NodeImpl node;
+
+  @SuppressWarnings("NullAway.Init") // Set before the node starts.
+  StateMachineBridge bridge;
+
+  @SuppressWarnings("NullAway.Init") // Set before the node starts.
+  ReplicaRetention retention;
+
+  private volatile int leader;
+  private volatile long leaderTerm;
+  private volatile boolean hasLed;
+  private volatile boolean caughtUp;
+
+  Replica(
+      RaftContext context,
+      ReplicaSpec spec,
+      ReplicaFiles files,
+      ReplicaFailure failure,
+      Runnable onStopped) {
+    this.context = context;
+    this.spec = spec;
+    this.log = files.log();
+    this.configurations = files.configurations();
+    this.failure = failure;
+    this.onStopped = onStopped;
+    this.metaStorage = new HardStateMetaStorage(context.hardState(), spec.groupId());
+    this.node = new NodeImpl(spec.groupId(), spec.self());
+    int timeout = context.settings().electionTimeoutMillis();
+    this.members =
+        new ReplicaMembers(spec, node, this::term, configurations, context.network(), timeout);
+    this.rounds =
+        new QuorumRounds(
+            done -> members.confirm(leaderTerm, done), RaftPools.callbacks(), context.scheduler());
+    this.electionPolicy = ElectionAdapter.newPolicy(this, context);
+  }
+
+  @Override
+  public void propose(ByteBuffer batch, long expectedTerm, ProposalCallback callback) {
+    gate.pass(() -> submit(batch, expectedTerm, callback));
+  }
+
+  private void submit(ByteBuffer batch, long expectedTerm, ProposalCallback callback) {
+    Task task = new Task(batch, new StateMachineBridge.ProposalClosure(callback));
+    task.setExpectedTerm(expectedTerm);
+    try {
+      if (!NodeHooks.propose(node, task)) {
+        callback.failed(new ProposalFailure(true, "the replica has stopped"));
+      }
+    } catch (IllegalStateException e) {
+      // The node is shutting down and has already failed the callback.
+      LOG.debug("{}: {}", name(), e.getMessage());
+    }
+  }
+
+  @Override
+  public boolean isLeader() {
+    return node.isLeader(false);
+  }
+
+  @Override
+  public long term() {
+    return metaStorage.getTerm();
+  }
+
+  @Override
+  public int leader() {
+    int announced = leader;
+    // The state machine thread updates the field and may be blocked on the disk.
+    return announced == brokerId() && !isLeader() ? 0 : announced;
+  }
+
+  @Override
+  public boolean hasQuorumContact() {
+    return members.hasQuorumContact(leaderTerm);
+  }
+
+  @Override
+  public CompletableFuture<Long> confirmLeadership() {
+    return leaderTerm == 0 ? CompletableFuture.completedFuture(0L) : rounds.join();
+  }
+
+  @Override
+  public void reportCorruption(CorruptLogException corruption) {
+    storageFailed(corruption);
+  }
+
+  /** Fails the replica after a log error. Corruption also marks it for repair. */
+  public void storageFailed(Exception cause) {
+    failure.storageFailed(cause);
+  }
+
+  /** Stops the broker. JRaft's shared threads would otherwise swallow the error. */
+  void fatalError(Error error) {
+    context.executors().fatalErrorHandler().uncaughtException(Thread.currentThread(), error);
+  }
+
+  /** Restarts this replica so that another one is elected. Committed entries are unaffected. */
+  public void stepDownAndRestart(String reason) {
+    failure.restart(reason);
+  }
+
+  /** Returns the index of the last applied entry, including configuration entries. */
+  public long jraftAppliedIndex() {
+    try {
+      return node.getLastAppliedLogIndex();
+    } catch (IllegalStateException e) {
+      return 0; // The node is shutting down.
+    }
+  }
+
+  /** Stops the node, which writes a final checkpoint if it is healthy, and closes the log. */
+  public void stop() {
+
+    context.requests().remove(spec.groupId());
+    if (isLeader() || hasLed) {
+      members.announceResignation();
+    }
+    node.shutdown();
+    try {
+      node.join();
+    } catch (InterruptedException e) {
+      Thread.currentThread().interrupt();
+    }
+    retention.stop();
+    onStopped.run();
+  }
+
+  /** Returns the name used in logs and errors, such as {@code orders-2}. */
+  public String name() {
+    return spec.displayName();
+  }
+
+  void setLeader(int brokerId) {
+    leader = brokerId;
+  }
+
+  /**
+   * Called when this replica is the leader and has applied all entries of earlier terms.
+   *
+   * @return false if the replica has failed and must not serve as leader
+   */
+  boolean onLeaderStart(long term) {
+    try {
+      retention.compareLogStart();
+    } catch (IOException e) {
+      storageFailed(e);
+    }
+    hasLed = true;
+    leaderTerm = failure.hasOccurred() ? 0 : term;
+    return leaderTerm != 0;
+  }
+
+  void onCaughtUp() {
+    caughtUp = true;
+  }
+
+  /**
+   * Returns whether this replica is a full member that has had all committed entries since it
+   * started.
+   */
+  public boolean hasCaughtUp() {
+    return (caughtUp || hasLed)
+        && (members.isVoter() || members.isLearner())
+        && !configurations.isJoint();
+  }
+
+  /** Returns the term in which this replica has led. */
+  long onLeaderStop() {
+    long ended = leaderTerm == 0 ? term() : leaderTerm;
+    leader = 0;
+    leaderTerm = 0;
+    return ended;
+  }
+
+  /** Returns the term in which this replica is the leader and has quorum contact, or 0. */
+  public long activeLeaderTerm() {
+    long term = leaderTerm;
+    return term != 0 && members.hasQuorumContact(term) ? term : 0;
+  }
+
+  /** Returns the last log index, including entries that are not written yet. */
+  public long lastProposedIndex() {
+    return node.getLastLogIndex();
+  }
+
+  /** Returns the latest configuration entry, or an empty one with index 0. */
+  public ConfigurationAt latestConfiguration() {
+    return Objects.requireNonNullElse(
+        configurations.newest(), ConfigurationAt.getDefaultInstance());
+  }
+
+  /** Returns the index of the last applied data entry. */
+  public long appliedIndex() {
+    return bridge.appliedIndex();
+  }
+
+  /**
+   * Returns whether the broker has a live voter that is nearly caught up. A transfer to a lagging
+   * voter would leave the group unavailable while it catches up.
+   */
+  public boolean canTransferTo(int brokerId) {
+    return members.isCaughtUp(brokerId, appliedIndex());
+  }
+
+  /**
+   * Starts a leadership transfer (Raft dissertation, section 3.10). The state machine's leadership
+   * callbacks report the outcome.
+   *
+   * @return false if the transfer did not start, for example because the target is lagging
+   */
+  public boolean transferLeadership(int toBrokerId) {
+    return canTransferTo(toBrokerId) && members.transferLeadership(toBrokerId);
+  }
+
+  /**
+   * Keeps new proposals out of the log until the returned action is run, which must happen once.
+   */
+  public Runnable holdProposals() {
+    gate.hold();
+    return gate::release;
+  }
+
+  /**
+   * Returns the applied state without writing it, or null if the state machine has failed. It waits
+   * for the entries that are being applied. The result lists no configurations.
+   */
+  public @Nullable Checkpoint copyOfState() {
+    return bridge.copyOfState();
+  }
+
+  /** See {@link ReplicaStateMachine#hasWriteBacklog}. */
+  public boolean hasWriteBacklog() {
+    return bridge.stateMachine.hasWriteBacklog();
+  }
+
+  public ReplicaMembers members() {
+    return members;
+  }
+
+  public ElectionPolicy electionPolicy() {
+    return electionPolicy;
+  }
+
+  public ElectionHistory elections() {
+    return bridge.elections;
+  }
+
+  public ReplicaRetention retention() {
+    return retention;
+  }
+
+  /** Returns the group's configuration, or null if this replica is not the leader. */
+  public @Nullable RaftGroupMembers groupMembers() {
+    return members.leaderView(leaderTerm, jraftAppliedIndex());
+  }
+
+  /**
+   * Calls {@link ReplicaMembers#becomeOnlyMember} unless this replica is the leader or has failed.
+   */
+  public void becomeOnlyMember() {
+    if (!isLeader() && !failure.hasOccurred()) {
+      members.becomeOnlyMember();
+    }
+  }
+
+  @Override
+  public List<Integer> memberBrokers() {
+    return members.brokers();
+  }
+
+  @Override
+  public List<Integer> votersLowOnSpace() {
+    return members.votersLowOnSpace();
+  }
+
+  int brokerId() {
+    return PeerIds.brokerOf(spec.self());
+  }
+
+  public ReplicaSpec spec() {
+    return spec;
+  }
+
+  public PartitionLog log() {
+    return log;
+  }
+
+  public State nodeState() {
+    return node.getNodeState();
+  }
+}

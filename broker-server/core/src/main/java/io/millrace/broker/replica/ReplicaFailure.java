@@ -1,0 +1,90 @@
+package io.millrace.broker.replica;
+
+import io.millrace.broker.common.Mark;
+import io.millrace.broker.common.Probe;
+import io.millrace.broker.log.segment.CorruptLogException;
+import io.millrace.broker.raft.message.StoredHealth;
+import io.millrace.broker.raft.storage.HardStateStore;
+import java.io.IOException;
+import java.util.Objects;
+import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.function.Consumer;
+import org.jspecify.annotations.Nullable;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/**
+ * Handles the first failure of a running replica. It saves what is wrong with the replica's data
+ * before it tells the owner, so that a crash in between cannot let an unfit replica vote again.
+ * Thread-safe.
+ */
+final class ReplicaFailure {
+
+  private static final Logger LOG = LoggerFactory.getLogger(ReplicaFailure.class);
+
+  private interface HealthChange {
+    void save() throws IOException;
+  }
+
+  private final ReplicaSpec spec;
+  private final HardStateStore hardState;
+  private final Consumer<String> onFailure;
+  private final AtomicBoolean failed = new AtomicBoolean();
+
+  ReplicaFailure(ReplicaSpec spec, HardStateStore hardState, Consumer<String> onFailure) {
+    this.spec = spec;
+    this.hardState = hardState;
+    this.onFailure = onFailure;
+  }
+
+  boolean hasOccurred() {
+    return failed.get();
+  }
+
+  /** The log has failed. Corruption needs a repair, and any other error only a restart. */
+  void storageFailed(Exception cause) {
+    if (cause instanceof CorruptLogException corruption) {
+      Probe.mark(Mark.CORRUPTION);
+      String reason = "corrupt log: " + cause.getMessage();
+      fail(
+          reason,
+          cause,
+          () -> hardState.saveCorruption(spec.groupId(), corruption.firstIndex(), reason));
+    } else {
+      fail(Objects.requireNonNullElse(cause.getMessage(), cause.toString()), cause, () -> {});
+    }
+  }
+
+  /** A committed entry differs from the leader's, so no part of the log can be trusted. */
+  void diverged(String reason) {
+    Probe.mark(Mark.CORRUPTION);
+    failAs(StoredHealth.STORED_NO_VOTE, reason);
+  }
+
+  /** The log is intact, but the leader has deleted the entries that follow it. */
+  void tooFarBehind(String reason) {
+    failAs(StoredHealth.STORED_SUSPECT, reason);
+  }
+
+  /** Nothing is wrong with the data. */
+  void restart(String reason) {
+    fail(reason, null, () -> {});
+  }
+
+  private void failAs(StoredHealth health, String reason) {
+    fail(reason, null, () -> hardState.saveHealth(spec.groupId(), health, reason));
+  }
+
+  private void fail(String reason, @Nullable Exception cause, HealthChange health) {
+    if (!failed.compareAndSet(false, true)) {
+      return;
+    }
+    LOG.error("{}: stopping the replica: {}", spec.displayName(), reason, cause);
+    try {
+      health.save();
+    } catch (IOException e) {
+      LOG.error("{}: failed to persist the replica's health", spec.displayName(), e);
+    }
+    onFailure.accept(reason);
+  }
+}

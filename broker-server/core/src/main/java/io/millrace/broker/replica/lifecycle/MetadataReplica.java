@@ -1,0 +1,141 @@
+package io.millrace.broker.replica.lifecycle;
+
+import io.millrace.broker.cluster.metadata.MetadataRaftGroup;
+import io.millrace.broker.cluster.metadata.state.RaftGroupId;
+import io.millrace.broker.datadir.DataDirectory;
+import io.millrace.broker.datadir.DataLayout;
+import io.millrace.broker.datadir.MirroredProperties;
+import io.millrace.broker.io.Disk;
+import io.millrace.broker.log.FsyncPolicy;
+import io.millrace.broker.log.LogConfig;
+import io.millrace.broker.log.PartitionLog;
+import io.millrace.broker.log.segment.LogIdentity;
+import io.millrace.broker.raft.RaftGroup;
+import io.millrace.broker.raft.ReplicaStateMachine;
+import io.millrace.broker.raft.transport.PeerIds;
+import io.millrace.broker.replica.ReplicaSpec;
+import java.io.IOException;
+import java.util.List;
+import java.util.Map;
+import java.util.concurrent.Executor;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/**
+ * This broker's replica of the metadata group. An initial voter has idx 0 (see {@code
+ * ReplicaEntry}). A broker that joins later, or whose replica was replaced, receives a higher idx
+ * when it registers and then copies the log from the leader. The idx is stored in {@code
+ * raft/meta-replica}.
+ *
+ * <p>Durability: the replica is marked as joining before its old files are quarantined, and the new
+ * idx is stored last. After a crash in between, the peers trigger the replacement again. The term
+ * and vote are always kept.
+ *
+ * <p>Threading: thread-safe. Replacements run on the executor.
+ */
+public final class MetadataReplica {
+
+  private static final Logger LOG = LoggerFactory.getLogger(MetadataReplica.class);
+
+  private static final String IDX = "idx";
+
+  private static final long SEGMENT_BYTES = 16L << 20;
+
+  private final DataDirectory directory;
+  private final ReplicaManager replicas;
+  private final MetadataRaftGroup metadataGroup;
+  private final Executor executor;
+  private final MirroredProperties file;
+  private volatile int idx; // -1 until assigned. Written under this.
+  private volatile boolean creationFailed;
+
+  public MetadataReplica(
+      DataDirectory directory,
+      Disk disk,
+      ReplicaManager replicas,
+      MetadataRaftGroup metadataGroup,
+      Executor executor)
+      throws IOException {
+    this.directory = directory;
+    this.replicas = replicas;
+    this.metadataGroup = metadataGroup;
+    this.executor = executor;
+    file = new MirroredProperties(disk, directory.raft().resolve(DataLayout.METADATA_MEMBERSHIP));
+    idx =
+        file.exists()
+            ? Integer.parseInt(directory.read(file).get(IDX))
+            : directory.joins() ? -1 : 0;
+  }
+
+  /** Returns whether this data directory has yet to be admitted to the cluster. */
+  public boolean isJoining() {
+    return idx < 0;
+  }
+
+  /** Returns whether the given idx supersedes the local one, or one that could not be created. */
+  public boolean isReplacedBy(int laterIdx) {
+    return (idx >= 0 || creationFailed) && laterIdx > idx;
+  }
+
+  /** Starts as an initial voter instead of joining; see {@link FirstStart}. Writes to the disk. */
+  public synchronized void found(List<Integer> voters) {
+    directory.found(voters);
+    idx = 0;
+    start();
+  }
+
+  /** Starts the replica if its idx has been assigned. */
+  public synchronized void start() {
+    if (idx >= 0) {
+      replicas.start(spec(idx), this::resetStateMachine);
+    }
+  }
+
+  private ReplicaSpec spec(int replicaIdx) {
+    String clusterId = directory.identity().clusterId();
+    return new ReplicaSpec(
+        RaftGroupId.METADATA_NAME,
+        RaftGroupId.METADATA_NAME + "-" + clusterId,
+        "metadata",
+        DataLayout.metadataLog(directory.path()),
+        new LogIdentity(clusterId, RaftGroupId.METADATA.topicId(), 0),
+        new LogConfig(FsyncPolicy.ALWAYS, 0, SEGMENT_BYTES),
+        PeerIds.of(directory.identity().id(), replicaIdx),
+        directory.bootstrapVoters().stream().map(voter -> PeerIds.of(voter, 0)).toList(),
+        0);
+  }
+
+  /** Reuses one state machine across restarts, because many components listen to it. */
+  private ReplicaStateMachine resetStateMachine(RaftGroup raft, PartitionLog log) {
+    metadataGroup.replicaRestarts();
+    metadataGroup.attach(raft);
+    return metadataGroup;
+  }
+
+  /** Adopts the idx that the metadata leader assigned at registration. */
+  public void registered(int givenIdx) {
+    if (givenIdx > 0) {
+      executor.execute(() -> become(givenIdx));
+    }
+  }
+
+  private synchronized void become(int givenIdx) {
+    if (givenIdx <= idx) {
+      return;
+    }
+    ReplicaSpec next = spec(givenIdx);
+    try {
+      if (idx >= 0) {
+        LOG.warn("The local metadata replica was replaced; quarantining its files");
+        replicas.stop(RaftGroupId.METADATA_NAME);
+      }
+      replicas.resetToJoining(next, this::resetStateMachine);
+      file.write(Map.of(IDX, Integer.toString(givenIdx)));
+      idx = givenIdx;
+      start();
+    } catch (IOException | RuntimeException e) {
+      creationFailed = true; // The peers keep announcing the new idx, which triggers a retry.
+      LOG.error("Failed to create the metadata replica", e);
+    }
+  }
+}

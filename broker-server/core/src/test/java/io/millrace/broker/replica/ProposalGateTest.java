@@ -1,0 +1,42 @@
+package io.millrace.broker.replica;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import java.util.ArrayList;
+import java.util.List;
+import org.junit.jupiter.api.Test;
+
+class ProposalGateTest {
+
+  private final ProposalGate gate = new ProposalGate();
+  private final List<Integer> proposed = new ArrayList<>();
+
+  @Test
+  void proposalsWaitForTheLastHold() {
+    propose(1);
+    gate.hold();
+    gate.hold();
+    propose(2);
+    gate.release();
+    assertThat(proposed).containsExactly(1);
+
+    gate.release();
+    propose(3);
+    assertThat(proposed).containsExactly(1, 2, 3);
+  }
+
+  @Test
+  void newProposalDoesNotOvertakeWaitingOnes() {
+    gate.hold();
+    gate.pass(() -> propose(2));
+    propose(1);
+
+    gate.release();
+
+    assertThat(proposed).containsExactly(1, 2);
+  }
+
+  private void propose(int number) {
+    gate.pass(() -> proposed.add(number));
+  }
+}

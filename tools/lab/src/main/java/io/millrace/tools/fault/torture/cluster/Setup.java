@@ -1,0 +1,54 @@
+package io.millrace.tools.fault.torture.cluster;
+
+import io.millrace.client.admin.FsyncPolicy;
+import io.millrace.inspect.Formats;
+import java.util.List;
+import java.util.SplittableRandom;
+
+/**
+ * The choices that hold for a whole run.
+ *
+ * @param seed seeds the choices of the workloads
+ * @param fsync the policy of the workloads' topics
+ * @param secure whether the brokers require TLS and a login
+ * @param greedy whether the greedy client runs beside the other workloads
+ * @param transactions whether the transactional workload runs
+ */
+public record Setup(
+    long seed, FsyncPolicy fsync, boolean secure, boolean greedy, boolean transactions) {
+
+  /** Lets the seed make every choice. Half of the runs use the default, {@code fsync=always}. */
+  public static Setup random(long seed) {
+    var random = new SplittableRandom(seed).split();
+    var policies =
+        List.of(FsyncPolicy.ALWAYS, FsyncPolicy.ALWAYS, FsyncPolicy.INTERVAL, FsyncPolicy.OS);
+    FsyncPolicy fsync = policies.get(random.nextInt(policies.size()));
+    return new Setup(seed, fsync, random.nextBoolean(), random.nextBoolean(), random.nextBoolean());
+  }
+
+  /**
+   * Returns whether the fault can make a broker lose acknowledged records. Such a broker counts as
+   * failed until it has resynced, so the next such fault must wait. With {@code fsync=os}:
+   *
+   * <pre>
+   * brokers 1 and 2 write record 7, while broker 3 lags     the producer gets its ack
+   * broker 1 loses power and restarts without record 7      broker 2 still has it
+   * broker 2 loses power before broker 1 has resynced       the record is lost, as documented
+   * </pre>
+   */
+  public boolean losesData(Fault fault) {
+    return switch (fault) {
+      case WIPE, CORRUPT -> true;
+      case RESIZE -> true; // It deletes two of the three copies.
+      case POWER_LOSS, FAILED_FSYNC -> fsync != FsyncPolicy.ALWAYS;
+      default -> false;
+    };
+  }
+
+  /** Returns the options of {@code millrace torture} that repeat these choices. */
+  @Override
+  public String toString() {
+    return "--seed=%s --fsync=%s --secure=%s --greedy=%s --transactions=%s"
+        .formatted(seed, Formats.of(fsync), secure, greedy, transactions);
+  }
+}

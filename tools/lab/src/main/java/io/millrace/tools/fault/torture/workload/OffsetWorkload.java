@@ -1,0 +1,44 @@
+package io.millrace.tools.fault.torture.workload;
+
+import io.millrace.client.admin.Admin;
+import io.millrace.client.admin.CommittedOffset;
+import io.millrace.client.admin.OffsetSpec;
+import io.millrace.common.TopicPartition;
+import io.millrace.tools.fault.torture.checker.Checker;
+import io.millrace.tools.fault.torture.report.History;
+import java.time.Duration;
+import java.util.List;
+
+/**
+ * Looks up {@code latest} and the consumer group's offsets. Its client sends no writes, so it keeps
+ * asking a deposed leader for as long as that leader responds.
+ */
+public record OffsetWorkload(Context context) implements TortureWorkload {
+
+  @Override
+  public Duration step() throws InterruptedException {
+    TopicPartition partition = RecordWorkload.randomPartition(context.random());
+    Admin admin = context.client().admin();
+    Checker checker = context.checker();
+    History history = context.history();
+
+    long known = checker.highWatermark(partition);
+    var latest =
+        history.call(
+            "latest", partition, () -> admin.listOffsets(List.of(partition), OffsetSpec.latest()));
+    if (latest.isOk()) {
+      checker.latest(partition, known, latest.value().get(partition).offset());
+    }
+
+    var committed =
+        history.call(
+            "committed",
+            partition,
+            () -> admin.committedOffsets(GroupWorkload.GROUP, List.of(partition)));
+    if (committed.isOk()) {
+      CommittedOffset offset = committed.value().get(partition);
+      checker.committed(partition, offset == null ? 0 : offset.offset());
+    }
+    return Duration.ofMillis(100);
+  }
+}
