@@ -206,7 +206,7 @@ final class Caller implements Scope {
       case USER_ALTER -> false; // It contains credentials, so its handler logs it.
       case PARTITION_DIGESTS -> false; // It changes nothing.
       // A copy takes thousands of requests, so only its main steps are logged.
-      case BACKUP -> request.header(BackupRequest.parser()).getStep() == BackupRequest.Step.HOLD;
+      case BACKUP -> request.header(BackupRequest.parser()).getStep() == BackupRequest.Step.PAUSE;
       case RESTORE ->
           switch (request.header(RestoreRequest.parser()).getStep()) {
             case PLAN, PUBLISH, END -> true;

@@ -50,7 +50,7 @@ final class BackupApi implements RequestHandler {
     BackupRequest request = context.header(BackupRequest.parser());
     BareResponse ok = BareResponse.getDefaultInstance();
     switch (request.getStep()) {
-      case TRIAL, HOLD -> {
+      case TRIAL, PAUSE -> {
         begin(request.getCutId(), request.getStep() == BackupRequest.Step.TRIAL);
         responder.respond(ok);
       }

@@ -192,14 +192,14 @@ final class RestoredMetadata {
   }
 
   /**
-   * Returns what to add to the backup's elapsed times. Each cluster has an elapsed time of its own,
+   * Returns what to add to the backup's cluster times. Each cluster has a cluster time of its own,
    * so only the wall clock tells how old the backup is. It is never taken to be from the future.
    */
   private long timeShift() {
     CapturedMetadata cut = spec.getBackup();
     long age =
-        sameCluster ? now.elapsed() - cut.getElapsedMillis() : now.wall() - cut.getWallMillis();
-    return now.elapsed() - Math.max(0, age) - cut.getElapsedMillis();
+        sameCluster ? now.elapsed() - cut.getClusterMillis() : now.wall() - cut.getWallMillis();
+    return now.elapsed() - Math.max(0, age) - cut.getClusterMillis();
   }
 
   /** Gives a topic a new id and new replicas. They count as started, so none may begin empty. */

@@ -131,7 +131,7 @@ class RestoredMetadataTest {
     cluster = cluster.restore(current.build().toByteString());
     spec.getBackupBuilder()
         .addIncarnations(incarnation(origin))
-        .setElapsedMillis(elapsed)
+        .setClusterMillis(elapsed)
         .setWallMillis(wall);
 
     assertThat(elapsed + plan().getTimeShiftMillis()).isEqualTo(expected);
@@ -143,7 +143,7 @@ class RestoredMetadataTest {
     registry.addIdsBuilder().setNumber(1).setPhase(TransactionPhase.TRANSACTION_OPEN);
     registry.addIdsBuilder().setNumber(2).setPhase(TransactionPhase.TRANSACTION_COMMITTING);
     registry.addIdsBuilder().setNumber(3).setPhase(TransactionPhase.TRANSACTION_ABORTING);
-    backup.setSidecar(registry.build().toByteString());
+    backup.setSecondMachine(registry.build().toByteString());
 
     assertThat(plan().getCarriedIdsOrThrow("transaction").getIdsList()).containsExactly(2L);
   }
@@ -154,11 +154,11 @@ class RestoredMetadataTest {
     for (int i = 1; i <= 17_000; i++) {
       registry.addIdsBuilder().setId(i + "x".repeat(500)).setUpdatedMillis(i);
     }
-    backup.setSidecar(registry.build().toByteString());
+    backup.setSecondMachine(registry.build().toByteString());
 
     MetadataImage planned = metadata().planCommand(broker -> true).getImportImage().getImage();
 
-    assertThat(RegistryImage.parseFrom(planned.getSidecar()).getIds(0).getId())
+    assertThat(RegistryImage.parseFrom(planned.getSecondMachine()).getIds(0).getId())
         .startsWith("17000x");
   }
 

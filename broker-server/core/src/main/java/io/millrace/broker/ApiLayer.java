@@ -164,7 +164,7 @@ final class ApiLayer {
             raft.network::pinged,
             metadata,
             cluster.leaders,
-            cluster::onAnnouncedMetadataIdx,
+            cluster::onAnnouncedMetadataGeneration,
             partitions.transfers::move,
             broker -> raft.network.links().relayTo(broker) != 0)
         .register(routes);

@@ -65,7 +65,9 @@ final class ClusterLayer {
             leaders,
             peers::all,
             (to, led) ->
-                rpc.send(to, led.toBuilder().setMetadataIdx(peers.metadataIdxOf(to)).build()),
+                rpc.send(
+                    to,
+                    led.toBuilder().setMetadataGeneration(peers.metadataGenerationOf(to)).build()),
             scheduler);
     raft.network.addConnectListener(announcer::peerConnected);
 
@@ -107,8 +109,8 @@ final class ClusterLayer {
    * replica cannot learn that from its own log, because the leader stops replicating to a removed
    * member.
    */
-  void onAnnouncedMetadataIdx(int idx) {
-    if (raft.metadataReplica.isReplacedBy(idx)) {
+  void onAnnouncedMetadataGeneration(int generation) {
+    if (raft.metadataReplica.isReplacedBy(generation)) {
       registrar.registerAgain();
     }
   }

@@ -38,7 +38,7 @@ public record Extensions(List<Extension> all) {
           AUTH,
           50,
           "millrace-kafka",
-          MetadataRaftGroup.SIDECAR_FIELD,
+          MetadataRaftGroup.SECOND_MACHINE_FIELD,
           TRANSACTION,
           70,
           "millrace-backup");

@@ -19,7 +19,7 @@ import io.millrace.broker.raft.RaftSettings;
 import io.millrace.broker.raft.flow.SendBudgets;
 import io.millrace.broker.raft.storage.HardStateLostException;
 import io.millrace.broker.raft.storage.HardStateStore;
-import io.millrace.broker.raft.transport.QuietFollowers;
+import io.millrace.broker.raft.transport.QuiescentFollowers;
 import io.millrace.broker.raft.transport.RaftTransport;
 import io.millrace.broker.replica.RaftContext;
 import io.millrace.broker.replica.lifecycle.FirstStart;
@@ -108,7 +108,7 @@ final class RaftLayer {
                 hardState,
                 network,
                 transport,
-                startQuietFollowers(settings.heartbeatMillis()),
+                startQuiescentFollowers(settings.heartbeatMillis()),
                 settings,
                 context.diskSpace,
                 context.diskLane,
@@ -133,13 +133,14 @@ final class RaftLayer {
             directory, configured.keySet(), addresses, knownPeers, network, metadataGroup);
   }
 
-  private QuietFollowers startQuietFollowers(int intervalMillis) {
-    var quiet = new QuietFollowers(network.detector()::steadyMillis, context.scheduler::nowMillis);
+  private QuiescentFollowers startQuiescentFollowers(int intervalMillis) {
+    var quiescent =
+        new QuiescentFollowers(network.detector()::steadyMillis, context.scheduler::nowMillis);
     network
         .controlLoop()
         .scheduleWithFixedDelay(
-            quiet::check, intervalMillis, intervalMillis, TimeUnit.MILLISECONDS);
-    return quiet;
+            quiescent::check, intervalMillis, intervalMillis, TimeUnit.MILLISECONDS);
+    return quiescent;
   }
 
   void start() throws IOException {

@@ -14,7 +14,7 @@ import java.util.stream.Stream;
 
 /**
  * Converts a module's replicated state from a backup for the cluster that restores it. Topic ids,
- * metadata indexes and elapsed times mean something only in the cluster that issued them. State
+ * metadata indexes and cluster times mean something only in the cluster that issued them. State
  * that no restorer changes is imported as it is. See {@code docs/inside/backup.md}.
  *
  * <p>The methods may run several times and on any thread. They change only the builder that they
@@ -26,7 +26,7 @@ public interface Restorer {
    * What is restored, and where.
    *
    * @param topics the restored topics with their new names and ids, by their ids in the backup
-   * @param nowMillis the cluster's elapsed time
+   * @param nowMillis the cluster's cluster time
    * @param caller the user who restores
    * @param withUsers whether the backup's users replace those of the cluster
    */
@@ -51,12 +51,12 @@ public interface Restorer {
       return planIndex - ids.indexOf(oldId);
     }
 
-    /** Converts an elapsed time of the backup. */
+    /** Converts a cluster time of the backup. */
     public long time(long millis) {
       return shift(millis, timeShiftMillis);
     }
 
-    /** Shifts an elapsed time, unless it is 0 or less, which stands for "none". */
+    /** Shifts a cluster time, unless it is 0 or less, which stands for "none". */
     public static long shift(long millis, long byMillis) {
       return millis <= 0 ? millis : Math.max(1, millis + byMillis);
     }

@@ -96,7 +96,7 @@ class ExtensionsTest {
     ByteBuffer entry =
         ControlBatch.encode(ControlType.TRANSACTION, MetadataCommand.getDefaultInstance());
     assertThatIllegalArgumentException().isThrownBy(() -> metadata.apply(1, 1, entry, null));
-    assertThat(fields).containsExactly(MetadataRaftGroup.SIDECAR_FIELD);
+    assertThat(fields).containsExactly(MetadataRaftGroup.SECOND_MACHINE_FIELD);
   }
 
   @Test

@@ -83,7 +83,7 @@ public final class TransactionCoordinator {
 
   /** The cluster around the coordinator. Futures complete on the coordinator's thread. */
   interface Environment {
-    /** Returns the elapsed time. It decides when to abort and expire, never whether to commit. */
+    /** Returns the cluster time. It decides when to abort and expire, never whether to commit. */
     long nowMillis();
 
     CompletableFuture<Void> delay(long millis);

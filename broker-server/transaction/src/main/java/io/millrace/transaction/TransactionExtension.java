@@ -48,7 +48,7 @@ public final class TransactionExtension implements Extension {
   @Override
   public void install(BrokerServices broker) {
     service = new TransactionService(broker);
-    broker.metadataGroup().setSidecar(service.registry);
+    broker.metadataGroup().setSecondMachine(service.registry);
     broker.extendPartitions(
         ControlType.TRANSACTION, partition -> new Participant(service, partition));
     broker.coordinators().add(service);

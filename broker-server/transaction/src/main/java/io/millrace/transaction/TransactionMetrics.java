@@ -30,7 +30,7 @@ final class TransactionMetrics {
         "millrace.transaction.oldest.age.seconds",
         "Age of the oldest transaction that is open or ending",
         () -> {
-          long now = broker.clock().elapsedMillis();
+          long now = broker.clock().clusterMillis();
           return unfinished.get().stream()
               .mapToDouble(state -> Math.max(0, now - state.getStartedMillis()) / 1e3)
               .max()

@@ -8,7 +8,7 @@ import static io.millrace.protocol.message.TransactionPhase.TRANSACTION_OPEN;
 import com.google.protobuf.ByteString;
 import com.google.protobuf.InvalidProtocolBufferException;
 import com.google.protobuf.Parser;
-import io.millrace.broker.cluster.metadata.MetadataSidecar;
+import io.millrace.broker.cluster.metadata.SecondStateMachine;
 import io.millrace.broker.cluster.metadata.state.PartitionKey;
 import io.millrace.broker.common.Uuids;
 import io.millrace.broker.limit.Quota;
@@ -39,7 +39,7 @@ import java.util.stream.Stream;
  *
  * <p>Thread-safe.
  */
-public final class TransactionRegistry implements MetadataSidecar {
+public final class TransactionRegistry implements SecondStateMachine {
 
   private static final long ID_BYTES = 600;
   private static final long TOPIC_BYTES = 150;

@@ -41,7 +41,7 @@ final class TransactionRestorer implements Restorer {
         registry.addIds(retired(state, restore.nowMillis()));
       }
     }
-    image.setSidecar(registry.build().toByteString());
+    image.setSecondMachine(registry.build().toByteString());
     return ids(restore)
         .filter(state -> state.getPhase() == TransactionPhase.TRANSACTION_COMMITTING)
         .map(TransactionState::getNumber)
@@ -101,6 +101,6 @@ final class TransactionRestorer implements Restorer {
 
   private static Stream<TransactionState> ids(Import restore)
       throws InvalidProtocolBufferException {
-    return RegistryImage.parseFrom(restore.backup().getSidecar()).getIdsList().stream();
+    return RegistryImage.parseFrom(restore.backup().getSecondMachine()).getIdsList().stream();
   }
 }

@@ -64,7 +64,7 @@ public final class TransactionService implements CoordinatorRuntime.Coordinator 
   final TransactionRegistry registry;
   final Quota partitionMemory;
   final Quota offsetMemory;
-  final ByteBudget heldBytes;
+  final ByteBudget deferredBytes;
   final Scheduler scheduler;
   final DiskSpace diskSpace;
 
@@ -86,13 +86,13 @@ public final class TransactionService implements CoordinatorRuntime.Coordinator 
     Limit limit = TransactionExtension.PARTITION_MEMORY;
     partitionMemory = new Quota(limit, limit.max(broker.config()), broker.leaders()::leaderCount);
     offsetMemory = broker.offsetMemory();
-    heldBytes = new ByteBudget(broker.config().get(BrokerConfig.APPEND_INFLIGHT_BYTES) / 2);
+    deferredBytes = new ByteBudget(broker.config().get(BrokerConfig.APPEND_INFLIGHT_BYTES) / 2);
     registry = new TransactionRegistry(idMemory);
     metrics = new TransactionMetrics(broker, registry);
     idMemory.total().register(broker.meters(), "transactional_ids");
     partitionMemory.total().register(broker.meters(), "transactions");
     partitionMemory.registerLeaderShare(broker.meters(), "transactions_led");
-    Meters.budget(broker.meters(), "transaction_writes", heldBytes);
+    Meters.budget(broker.meters(), "transaction_writes", deferredBytes);
     broker.reportLimits(idMemory::reached);
     broker.reportLimits(partitionMemory::reached);
   }
@@ -138,7 +138,7 @@ public final class TransactionService implements CoordinatorRuntime.Coordinator 
   }
 
   private long nowMillis() {
-    return broker.clock().elapsedMillis();
+    return broker.clock().clusterMillis();
   }
 
   // The coordinator's term
@@ -190,7 +190,7 @@ public final class TransactionService implements CoordinatorRuntime.Coordinator 
     @Override
     public CompletableFuture<Long> append(TransactionState state) {
 
-      return onThread(metadata.proposeToSidecar(state, number))
+      return onThread(metadata.proposeToSecondMachine(state, number))
           .thenApply(
               outcome ->
                   outcome instanceof ProposalOutcome.Decided decided

@@ -85,8 +85,8 @@ final class GroupDiagnosis {
   }
 
   private static void addHolds(OffsetFetchResult each, List<String> reasons) {
-    if (!each.getHold().isEmpty()) {
-      reasons.add(each.getHold());
+    if (!each.getBlocker().isEmpty()) {
+      reasons.add(each.getBlocker());
     }
     if (each.getStaged()) {
       reasons.add(

@@ -229,7 +229,11 @@ public final class RaftGroupView {
     return assignment.stream()
         .filter(info -> info.getPlace() == place)
         .map(
-            info -> "b" + info.getBroker() + ":0" + (info.getIdx() == 0 ? "" : ":" + info.getIdx()))
+            info ->
+                "b"
+                    + info.getBroker()
+                    + ":0"
+                    + (info.getGeneration() == 0 ? "" : ":" + info.getGeneration()))
         .collect(Collectors.toSet());
   }
 

@@ -32,13 +32,13 @@ public final class PriorityTurns {
     final QueuePriority priority;
 
     /** The number of higher deliveries that earn one delivery. */
-    final int patience;
+    final int maxOvertaken;
 
     long overtaken;
 
-    Waiting(QueuePriority priority, int patience) {
+    Waiting(QueuePriority priority, int maxOvertaken) {
       this.priority = priority;
-      this.patience = patience;
+      this.maxOvertaken = maxOvertaken;
     }
   }
 
@@ -54,7 +54,7 @@ public final class PriorityTurns {
   public Turn peek(Set<QueuePriority> ready, int wanted) {
     QueuePriority highest = Collections.max(ready);
     for (Waiting each : lowestFirst) {
-      long earned = each.overtaken / each.patience;
+      long earned = each.overtaken / each.maxOvertaken;
       if (earned > 0 && each.priority != highest && ready.contains(each.priority)) {
         return new Turn(each.priority, (int) Math.min(wanted, earned));
       }
@@ -68,7 +68,7 @@ public final class PriorityTurns {
       if (!ready.contains(each.priority)) {
         each.overtaken = 0;
       } else if (each.priority == priority) {
-        each.overtaken = Math.max(0, each.overtaken - (long) records * each.patience);
+        each.overtaken = Math.max(0, each.overtaken - (long) records * each.maxOvertaken);
       } else if (each.priority.compareTo(priority) < 0) {
         each.overtaken += records;
       }

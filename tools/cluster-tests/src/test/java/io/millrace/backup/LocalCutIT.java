@@ -36,7 +36,7 @@ class LocalCutIT {
     }
   }
 
-  /** Starts again if the hold expires on a busy machine. */
+  /** Starts again if the pause expires on a busy machine. */
   private static Cut capture(BrokerServices broker) {
     return await()
         .ignoreException(RejectedException.class)

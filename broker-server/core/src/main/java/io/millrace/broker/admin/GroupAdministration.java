@@ -121,7 +121,7 @@ public record GroupAdministration(
       return request;
     }
     ConsumerGroupEntry entry = state().groups().get(request.getGroup());
-    long cutoffMillis = local.clock().elapsedMillis() - request.getMinIdleMillis();
+    long cutoffMillis = local.clock().clusterMillis() - request.getMinIdleMillis();
     if (lastUseMillis(entry, found) > cutoffMillis) {
       throw new RejectedException(
           ErrorCode.GROUP_ACTIVE, "Group %s is no longer idle", request.getGroup());
@@ -134,12 +134,12 @@ public record GroupAdministration(
     return conditional.build();
   }
 
-  /** Returns the elapsed time of a group's last update or commit, or 0 if neither is known. */
+  /** Returns the cluster time of a group's last update or commit, or 0 if neither is known. */
   long lastUseMillis(@Nullable ConsumerGroupEntry entry, Collection<OffsetFetchResult> offsets) {
     return offsets.stream()
         .mapToLong(
             each ->
-                each.getStaged() ? local.clock().elapsedMillis() : each.getCommitLogTimeMillis())
+                each.getStaged() ? local.clock().clusterMillis() : each.getCommitLogTimeMillis())
         .reduce(entry == null ? 0 : entry.timeMillis(), Math::max);
   }
 
@@ -291,7 +291,7 @@ public record GroupAdministration(
     var erase = GroupEraseRequest.newBuilder().setGroup(name).setFenceEpoch(epoch).build();
     return local
         .coordinator()
-        .registerWhileHeld(name, scope.user(), targets.keySet())
+        .registerWhileFrozen(name, scope.user(), targets.keySet())
         .thenApply(
             registered ->
                 local.offsetCalls().commit(name, scope.user(), commits, Policy.IDEMPOTENT))

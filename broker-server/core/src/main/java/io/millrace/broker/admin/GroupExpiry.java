@@ -103,9 +103,9 @@ public final class GroupExpiry {
       return RETRY_MILLIS;
     }
     if (startMillis == 0) {
-      startMillis = local.clock().elapsedMillis();
+      startMillis = local.clock().clusterMillis();
     }
-    long cutoffMillis = local.clock().elapsedMillis() - retentionMillis;
+    long cutoffMillis = local.clock().clusterMillis() - retentionMillis;
     recentUses.values().removeIf(usedMillis -> usedMillis <= cutoffMillis);
     Quota groupMemory = local.coordinator().memory();
     long pauseMillis =
@@ -233,7 +233,7 @@ public final class GroupExpiry {
     header
         .getExpiryBuilder()
         .setEpoch(epoch)
-        .setIdleMillis(local.clock().elapsedMillis() - usedMillis)
+        .setIdleMillis(local.clock().clusterMillis() - usedMillis)
         .setCutoffMillis(cutoffMillis);
     var request =
         LeaderCaller.Request.of(ApiKind.GROUP_DELETE, header.build(), administration::delete);

@@ -98,7 +98,7 @@ public final class LocalRaftGroups implements LedRaftGroups {
   }
 
   private static List<PeerId> peers(Collection<RaftMember> names) {
-    return names.stream().map(name -> PeerIds.of(name.broker(), name.idx())).toList();
+    return names.stream().map(name -> PeerIds.of(name.broker(), name.generation())).toList();
   }
 
   @Override

@@ -236,7 +236,7 @@ public final class ReplicaAdmin {
       survivors.requireDeclaredLost(request.getLostList());
       MetadataCommand command =
           MetadataCommands.lossAccepted(
-              id, member, survivor.getTerm(), assignment.lastIdx(), notice);
+              id, member, survivor.getTerm(), assignment.lastGeneration(), notice);
       if (id.isMetadata()) {
         recoverMetadata(member.broker(), command);
       } else {

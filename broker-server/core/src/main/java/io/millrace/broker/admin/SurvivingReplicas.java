@@ -124,7 +124,7 @@ record SurvivingReplicas(
 
   private @Nullable ReplicaEntry entryOf(ReplicaStateResponse state) {
     RaftMember member = memberOf(state);
-    return assignment.replica(member.broker(), member.idx());
+    return assignment.replica(member.broker(), member.generation());
   }
 
   /** Throws unless the operator has declared all unreachable brokers lost, and no reachable one. */

@@ -160,7 +160,7 @@ public record FetchHandler(FetchCoordinator fetches, PartitionLookup partitions)
     result
         .addAllAborted(fetched.skipped())
         .setTerm(partition.leaderTerm())
-        .setPartitionCount(partition.holds().barriers().newest())
+        .setPartitionCount(partition.barrierGates().barriers().newest())
         .setReadableEnd(Math.min(end, stable))
         .setLastStableOffset(stable)
         .setHighWatermark(partition.highWatermark())

@@ -409,7 +409,7 @@ public record GroupApis(
     var result =
         PartitionMessages.readOffsets(partition, group, retentionMillis, processedFrom).toBuilder();
     long commitMillis =
-        result.getStaged() ? clock.elapsedMillis() : result.getCommitLogTimeMillis();
+        result.getStaged() ? clock.clusterMillis() : result.getCommitLogTimeMillis();
     idleMillis(group, commitMillis).ifPresent(result::setIdleMillis);
     return result.build();
   }
@@ -423,7 +423,7 @@ public record GroupApis(
     long usedMillis = Math.max(commitMillis, entry == null ? 0 : entry.timeMillis());
     return usedMillis == 0
         ? OptionalLong.empty()
-        : OptionalLong.of(Math.max(0, clock.elapsedMillis() - usedMillis));
+        : OptionalLong.of(Math.max(0, clock.clusterMillis() - usedMillis));
   }
 
   private OffsetFetchResult offsetError(OffsetFetchPartition item, ErrorInfo error) {

@@ -215,7 +215,7 @@ public final class PartitionMessages {
         .setFenceEpoch(offsets.fenceEpoch())
         .setHolder(offsets.holder())
         .setSentEnd(progress.fetchedUpTo())
-        .setHold(describeHold(partition, group, progress))
+        .setBlocker(describeBlocker(partition, group, progress))
         .setStaged(staged)
         .setLogStartOffset(progress.logStartOffset())
         .setHighWatermark(progress.highWatermark());
@@ -238,11 +238,11 @@ public final class PartitionMessages {
     return result.build();
   }
 
-  private static String describeHold(
+  private static String describeBlocker(
       Partition partition, String group, GroupOffsetManager.Progress progress) {
-    String barrier = partition.holds().describe(group);
+    String barrier = partition.barrierGates().describe(group);
     long position = Math.max(progress.fetchedUpTo(), partition.groups().firstUnprocessed(group));
-    return barrier.isEmpty() ? partition.transactions().describeHold(position) : barrier;
+    return barrier.isEmpty() ? partition.transactions().describeBlocker(position) : barrier;
   }
 
   private static List<OffsetRange> ranges(ProcessedOffsets processed) {

@@ -35,8 +35,8 @@ import java.util.function.IntPredicate;
  * identifies the sender, and a message that claims to come from another broker is rejected.
  *
  * @param pingListener receives the sender's id and each failure detector ping; must not block
- * @param metadataIdxListener receives the metadata replica idx that a peer expects this broker to
- *     have
+ * @param metadataGenerationListener receives the metadata replica generation that a peer expects
+ *     this broker to have
  * @param isRelayed whether a broker can be reached only through another one
  */
 public record PeerApis(
@@ -45,7 +45,7 @@ public record PeerApis(
     BiConsumer<Integer, PeerPingRequest> pingListener,
     MetadataService metadata,
     LeaderDirectory leaders,
-    IntConsumer metadataIdxListener,
+    IntConsumer metadataGenerationListener,
     LeaderMover mover,
     IntPredicate isRelayed) {
 
@@ -122,7 +122,7 @@ public record PeerApis(
       checkSender(request, announcement.getBrokerId());
     }
     leaders.announced(announcement);
-    metadataIdxListener.accept(announcement.getMetadataIdx());
+    metadataGenerationListener.accept(announcement.getMetadataGeneration());
     responder.respond(LeaderAnnouncementResponse.getDefaultInstance());
   }
 

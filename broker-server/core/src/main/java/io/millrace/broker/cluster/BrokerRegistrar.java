@@ -48,7 +48,7 @@ public final class BrokerRegistrar implements AutoCloseable {
    *
    * @param onRejected called once if this broker must not join the cluster
    * @param command builds the command for each attempt
-   * @param onRegistered receives the idx of this broker's metadata replica; must not block
+   * @param onRegistered receives the generation of this broker's metadata replica; must not block
    */
   public BrokerRegistrar(
       MetadataService metadata,
@@ -69,7 +69,7 @@ public final class BrokerRegistrar implements AutoCloseable {
     registerAgain();
   }
 
-  /** Repeats the registration to learn the current idx, unless one is in progress. */
+  /** Repeats the registration to learn the current generation, unless one is in progress. */
   public void registerAgain() {
     BrokerEntry self = broker;
     if (self != null && registering.compareAndSet(false, true)) {
@@ -103,7 +103,7 @@ public final class BrokerRegistrar implements AutoCloseable {
         LOG.info("Registered broker {} at {}:{}", self.id(), self.host(), self.port());
         registeredIndex = Math.min(registeredIndex, result.getIndex());
         registering.set(false);
-        onRegistered.accept(result.getMetadataIdx());
+        onRegistered.accept(result.getMetadataGeneration());
       }
       case INCARNATION_MISMATCH, UNSUPPORTED_VERSION, REJECTED ->
           onRejected.accept(result.getErrorText());

@@ -103,11 +103,11 @@ public final class ClusterPeers implements BrokerLiveness, AutoCloseable {
         : raftGroup.replicas().stream().map(ReplicaEntry::broker).distinct().toList();
   }
 
-  /** Returns the idx of a broker's metadata replica, or 0 if unknown. */
-  public int metadataIdxOf(int brokerId) {
+  /** Returns the generation of a broker's metadata replica, or 0 if unknown. */
+  public int metadataGenerationOf(int brokerId) {
     PartitionEntry raftGroup = metadataGroup.state().metadataGroup();
     ReplicaEntry replica = raftGroup == null ? null : raftGroup.onBroker(brokerId);
-    return replica == null ? 0 : replica.idx();
+    return replica == null ? 0 : replica.generation();
   }
 
   @Override

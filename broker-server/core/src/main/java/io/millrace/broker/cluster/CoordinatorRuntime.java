@@ -81,7 +81,7 @@ public final class CoordinatorRuntime
   /**
    * Creates a runtime on a dedicated thread.
    *
-   * @param clockSynchronized whether this broker may put the elapsed time into metadata entries
+   * @param clockSynchronized whether this broker may put the cluster time into metadata entries
    * @param stopThread stops the thread after the last task
    */
   public CoordinatorRuntime(

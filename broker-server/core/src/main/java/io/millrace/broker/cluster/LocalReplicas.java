@@ -23,7 +23,7 @@ public interface LocalReplicas {
     EMPTY,
     /** The identity file matches the replica. */
     PRESENT,
-    /** The identity file names a different cluster, idx or incarnation. */
+    /** The identity file names a different cluster, generation or incarnation. */
     FOREIGN
   }
 
@@ -42,7 +42,10 @@ public interface LocalReplicas {
   /** Returns the replicas accepted by {@link #start}, regardless of their health. */
   Set<ReplicaId> running();
 
-  /** Lists the replica directories, except quarantined ones. An unreadable idx is reported as 0. */
+  /**
+   * Lists the replica directories, except quarantined ones. An unreadable generation is reported as
+   * 0.
+   */
   Set<ReplicaId> directories();
 
   DirectoryState directory(ReplicaId id);

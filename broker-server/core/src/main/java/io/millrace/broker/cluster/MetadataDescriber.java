@@ -160,7 +160,7 @@ record MetadataDescriber(
   private static ReplicaInfo describe(ReplicaEntry replica) {
     return ReplicaInfo.newBuilder()
         .setBroker(replica.broker())
-        .setIdx(replica.idx())
+        .setGeneration(replica.generation())
         .setIncarnation(replica.incarnation().toString())
         .setStarted(replica.started())
         .setPlace(

@@ -197,7 +197,7 @@ public final class Reconciler {
         PartitionEntry partition = topic.partitions().get(p);
         ReplicaEntry replica = localReplicaOf(partition);
         if (replica != null) {
-          ReplicaId id = new ReplicaId(topic.id(), p, replica.idx());
+          ReplicaId id = new ReplicaId(topic.id(), p, replica.generation());
           targets.add(new Target(id, topic, partition, replica));
         }
       }
@@ -293,8 +293,8 @@ public final class Reconciler {
     for (ReplicaId present : local.directories()) {
       if (present.topicId().equals(id.topicId())
           && present.partition() == id.partition()
-          && present.idx() != id.idx()
-          && target.partition().isRetired(self.id(), present.idx())) {
+          && present.generation() != id.generation()
+          && target.partition().isRetired(self.id(), present.generation())) {
         LOG.warn("Quarantining the retired replica of {}", nameOf(present));
         local.stopAndQuarantine(present);
         return true;
@@ -397,7 +397,7 @@ public final class Reconciler {
       for (int p = 0; p < topic.partitions().size(); p++) {
         for (ReplicaEntry replica : topic.partitions().get(p).removed()) {
           if (replica.isOn(self.id(), self.incarnation())) {
-            here.add(new ReplicaId(topic.id(), p, replica.idx()));
+            here.add(new ReplicaId(topic.id(), p, replica.generation()));
           }
         }
       }
@@ -437,7 +437,7 @@ public final class Reconciler {
       for (DeletedTopic.Remaining remaining : topic.remaining()) {
         ReplicaEntry replica = remaining.replica();
         if (replica.broker() == self.id() && replica.incarnation().equals(self.incarnation())) {
-          here.add(new ReplicaId(topic.id(), remaining.partition(), replica.idx()));
+          here.add(new ReplicaId(topic.id(), remaining.partition(), replica.generation()));
         }
       }
     }
@@ -482,9 +482,9 @@ public final class Reconciler {
   private boolean isAbandoned(MetadataState state, ReplicaId id) {
     PartitionEntry partition = state.raftGroup(id.raftGroup());
     return partition != null
-        && partition.isRetired(self.id(), id.idx())
+        && partition.isRetired(self.id(), id.generation())
         && partition.removed().stream()
-            .noneMatch(r -> r.broker() == self.id() && r.idx() == id.idx());
+            .noneMatch(r -> r.broker() == self.id() && r.generation() == id.generation());
   }
 
   private void pruneState(

@@ -14,7 +14,7 @@ import java.util.regex.Pattern;
  * <pre>
  * broker.id, .copy           cluster id, broker id, incarnation and initial voters
  * lock, last-run, reserve    see DirectoryLock, LastRunFile and DiskSpace
- * clock                      the elapsed time; see ClockFile
+ * clock                      the cluster time; see ClockFile
  * journal, raft/journal.id   recent appends of partitions, until a clean shutdown
  * journal.corrupt            the last corrupt journal, until an operator deletes it
  * pending-admin              an administrator that is not in the metadata yet

@@ -9,8 +9,8 @@ import java.util.Set;
 import org.jspecify.annotations.Nullable;
 
 /**
- * The pending reset or deletion of a consumer group, and its hold. The hold blocks joins while the
- * partitions are updated. Not thread-safe.
+ * The pending reset or deletion of a consumer group, and its freeze. The freeze blocks joins while
+ * the partitions are updated. Not thread-safe.
  */
 final class AdminOperation {
 
@@ -24,10 +24,10 @@ final class AdminOperation {
   /** Null if no request is pending. */
   private @Nullable Request request;
 
-  private boolean held;
+  private boolean frozen;
 
-  /** The fence epoch that identifies the hold, or 0 until the request is applied. */
-  private long heldFenceEpoch;
+  /** The fence epoch that identifies the freeze, or 0 until the request is applied. */
+  private long frozenFenceEpoch;
 
   @Nullable Request request() {
     return request;
@@ -35,18 +35,18 @@ final class AdminOperation {
 
   void begin(Request begun) {
     request = begun;
-    held = true;
-    heldFenceEpoch = 0;
+    frozen = true;
+    frozenFenceEpoch = 0;
   }
 
-  boolean isHeld() {
-    return held;
+  boolean isFrozen() {
+    return frozen;
   }
 
-  /** Ends the hold, unless it belongs to a later operation with another fence epoch. */
-  void endHold(long fenceEpoch) {
-    if (fenceEpoch == heldFenceEpoch) {
-      held = false;
+  /** Ends the freeze, unless it belongs to a later operation with another fence epoch. */
+  void unfreeze(long fenceEpoch) {
+    if (fenceEpoch == frozenFenceEpoch) {
+      frozen = false;
     }
   }
 
@@ -70,15 +70,15 @@ final class AdminOperation {
     request = null;
     if (end.applied()) {
       long fence = Math.max(end.index(), minEpoch);
-      heldFenceEpoch = fence;
+      frozenFenceEpoch = fence;
       Message response = Int64Value.of(fence);
       effects.add(new Effect.Respond(proposed.handle, response));
     } else if (end.stale()) {
-      held = false;
+      frozen = false;
       String text = "Group " + proposed.header.group() + " has changed since it was found idle";
       effects.add(Effect.fail(proposed.handle, ErrorCode.GROUP_ACTIVE, text));
     } else if (end.status() instanceof Failure error) {
-      held = false;
+      frozen = false;
       effects.add(Effect.fail(proposed.handle, error.code(), error.message()));
     }
   }

@@ -265,7 +265,7 @@ final class ConsumerGroup {
 
   private void join(Heartbeat heartbeat, RequestHandle handle, List<Effect> effects) {
     int members = joining.size() + members().size();
-    if (adminOperation.isHeld()) {
+    if (adminOperation.isFrozen()) {
       effects.add(Effect.fail(handle, ErrorCode.NOT_READY, "a reset or deletion is in progress"));
     } else if (joining.hasKind(!heartbeat.kafka())) {
       effects.add(
@@ -312,10 +312,10 @@ final class ConsumerGroup {
       members.addAll(entry.members().keySet());
       members.addAll(entry.kafkaMembers());
     }
-    if (admin.expectedEpoch().isPresent() && isHeld()) {
+    if (admin.expectedEpoch().isPresent() && isFrozen()) {
       String text = "Group " + name + " cannot expire during a reset or deletion";
       effects.add(Effect.fail(handle, ErrorCode.GROUP_ACTIVE, text));
-    } else if (isHeld()) {
+    } else if (isFrozen()) {
       String text = "Group " + name + ": a reset or deletion is in progress";
       effects.add(Effect.fail(handle, ErrorCode.NOT_READY, text));
     } else if (!members.isEmpty() && !admin.force()) {
@@ -341,11 +341,11 @@ final class ConsumerGroup {
   }
 
   void release(long fenceEpoch) {
-    adminOperation.endHold(fenceEpoch);
+    adminOperation.unfreeze(fenceEpoch);
   }
 
-  boolean isHeld() {
-    return adminOperation.isHeld();
+  boolean isFrozen() {
+    return adminOperation.isFrozen();
   }
 
   /** Expires sessions, completes long polls and retries proposals. */
@@ -597,7 +597,7 @@ final class ConsumerGroup {
 
   /** Returns whether this object has no state worth keeping. */
   boolean isRemovable() {
-    return isIdle() && !adminOperation.isHeld();
+    return isIdle() && !adminOperation.isFrozen();
   }
 
   private boolean isIdle() {

@@ -128,7 +128,7 @@ public final class GroupCoordinator {
     return effects;
   }
 
-  /** Ends the hold that began with this fence epoch. */
+  /** Ends the freeze that began with this fence epoch. */
   void release(String name, long fenceEpoch) {
     ConsumerGroup group = sessions.get(name);
     if (group != null) {
@@ -137,8 +137,8 @@ public final class GroupCoordinator {
     }
   }
 
-  boolean isHeld(String group) {
-    return sessions.containsKey(group) && sessions.get(group).isHeld();
+  boolean isFrozen(String group) {
+    return sessions.containsKey(group) && sessions.get(group).isFrozen();
   }
 
   /** Returns the partitions that a member may own, with their claim epochs. */

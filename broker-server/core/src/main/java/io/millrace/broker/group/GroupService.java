@@ -99,8 +99,8 @@ public final class GroupService implements CoordinatorRuntime.Coordinator {
   }
 
   /** Returns whether a reset or deletion blocks joins. Call it on the coordinator thread only. */
-  public boolean isHeld(String name) {
-    return coordinator.isHeld(name);
+  public boolean isFrozen(String name) {
+    return coordinator.isFrozen(name);
   }
 
   /**
@@ -146,7 +146,7 @@ public final class GroupService implements CoordinatorRuntime.Coordinator {
   }
 
   /**
-   * Removes the entry of a group that is still held.
+   * Removes the entry of a group that is still frozen.
    *
    * @param idleMillis for how long an expired group was idle, or 0
    */
@@ -158,7 +158,7 @@ public final class GroupService implements CoordinatorRuntime.Coordinator {
             .setIdleMillis(idleMillis);
     return runtime.submit(
         () -> {
-          if (!isHeld(name)) {
+          if (!isFrozen(name)) {
             throw new RejectedException(ErrorCode.NOT_LEADER, "The coordinator has changed");
           }
           return commit(MetadataCommand.newBuilder().setRemoveGroup(remove).build());
@@ -174,7 +174,7 @@ public final class GroupService implements CoordinatorRuntime.Coordinator {
       String name, String user, Collection<PartitionKey> partitions) {
     return runtime.submit(
         () -> {
-          if (isHeld(name)) {
+          if (isFrozen(name)) {
             throw new RejectedException(
                 ErrorCode.NOT_READY, "Group %s: a reset or deletion is in progress", name);
           }
@@ -183,7 +183,7 @@ public final class GroupService implements CoordinatorRuntime.Coordinator {
   }
 
   /** Like {@link #register}, for the caller that has fenced the group. */
-  public CompletableFuture<Void> registerWhileHeld(
+  public CompletableFuture<Void> registerWhileFrozen(
       String name, String user, Collection<PartitionKey> partitions) {
     return runtime.submit(() -> registerNow(name, user, partitions));
   }
@@ -222,7 +222,7 @@ public final class GroupService implements CoordinatorRuntime.Coordinator {
             .setGroup(name)
             .setUsed(added.toImage())
             .setOwner(user)
-            .setTimeMillis(clock.elapsedMillis());
+            .setTimeMillis(clock.clusterMillis());
     return commit(MetadataCommand.newBuilder().setRegisterOffsets(register).build())
         .whenCompleteAsync((done, failure) -> reserved.set(0), runtime);
   }
@@ -365,7 +365,7 @@ public final class GroupService implements CoordinatorRuntime.Coordinator {
   public MetadataCommand stamped(MetadataCommand command) {
     MetadataCommand.Builder stamped = command.toBuilder();
     if (command.hasUpdateGroup() && command.getUpdateGroup().getTimeMillis() == 0) {
-      stamped.getUpdateGroupBuilder().setTimeMillis(clock.elapsedMillis());
+      stamped.getUpdateGroupBuilder().setTimeMillis(clock.clusterMillis());
     }
     return stamped.build();
   }

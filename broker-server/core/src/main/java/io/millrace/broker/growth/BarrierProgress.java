@@ -54,7 +54,7 @@ public record BarrierProgress(PartitionLookup partitions, LeaderCaller leaders) 
           if (status instanceof Failure error) {
             return failed(Errors.info(error.code(), error.message()));
           }
-          Barriers barriers = partition.holds().barriers();
+          Barriers barriers = partition.barrierGates().barriers();
           long start = partition.replicatedLogStartOffset();
           return Result.newBuilder()
               .setReached(barriers.reachedAt(firstUnprocessed(partition, request)))

@@ -9,7 +9,7 @@ import io.millrace.broker.common.Status;
 import io.millrace.broker.common.Uuids;
 import io.millrace.broker.partition.Partition;
 import io.millrace.broker.partition.PartitionLookup;
-import io.millrace.broker.partition.growth.BarrierHold;
+import io.millrace.broker.partition.growth.BarrierGate;
 import io.millrace.protocol.message.BarrierProgressRequest;
 import java.util.ArrayList;
 import java.util.HashMap;
@@ -23,7 +23,7 @@ import org.slf4j.LoggerFactory;
 
 /**
  * Appends barriers to the partitions that this broker leads, publishes new partition counts, and
- * checks the holds at which groups are waiting.
+ * checks the gates at which groups are waiting.
  *
  * <p>The driver is stateless and every step is idempotent, so a new leader continues where the old
  * one stopped. {@link #pass} runs on one thread and may block.
@@ -74,7 +74,7 @@ public record GrowthDriver(
   private void appendBarriers(TopicEntry topic, List<Partition> led) {
     int count = topic.partitions().size();
     List<Partition> missing =
-        led.stream().filter(p -> p.holds().barriers().newest() < count).toList();
+        led.stream().filter(p -> p.barrierGates().barriers().newest() < count).toList();
     // Producers pause from the first barrier to the last, so begin only if all can be appended.
     if (!missing.isEmpty() && newestBarriers(topic).size() >= count) {
       missing.forEach(partition -> partition.maintenance().appendBarrier(count));
@@ -102,22 +102,22 @@ public record GrowthDriver(
     return Platform.current().join(progress.collect(topic, request(topic, "", 0)));
   }
 
-  /** Takes the holds before asking, so that no hold is opened by a response older than itself. */
+  /** Takes the gates before asking, so that no gate is opened by a response older than itself. */
   private void checkHolds(TopicEntry topic, List<Partition> led) {
-    Map<BarrierHold, Integer> holds = new LinkedHashMap<>();
+    Map<BarrierGate, Integer> gates = new LinkedHashMap<>();
     for (Partition partition : led) {
-      for (BarrierHold hold : partition.holds().takeUnchecked()) {
-        holds.put(hold, partition.id().partition());
+      for (BarrierGate gate : partition.barrierGates().takeUnchecked()) {
+        gates.put(gate, partition.id().partition());
       }
     }
     KeyMoves moves = KeyMoves.of(topic);
     Map<BarrierProgressRequest, CompletableFuture<Map<Integer, Integer>>> byGroup = new HashMap<>();
     List<CompletableFuture<Void>> checks = new ArrayList<>();
-    holds.forEach(
-        (hold, partition) -> {
-          var request = request(topic, hold.group(), hold.queueId());
+    gates.forEach(
+        (gate, partition) -> {
+          var request = request(topic, gate.group(), gate.queueId());
           var response = byGroup.computeIfAbsent(request, each -> progress.collect(topic, each));
-          checks.add(response.thenAccept(reached -> hold.checked(moves.check(partition, reached))));
+          checks.add(response.thenAccept(reached -> gate.checked(moves.check(partition, reached))));
         });
     checks.forEach(Platform.current()::join);
   }

@@ -1,7 +1,7 @@
 package io.millrace.broker.growth;
 
 import io.millrace.broker.cluster.metadata.state.TopicEntry;
-import io.millrace.broker.partition.growth.BarrierHold;
+import io.millrace.broker.partition.growth.BarrierGate;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
@@ -31,15 +31,15 @@ record KeyMoves(List<Integer> counts) {
    *
    * @param reached the last barrier that the group has reached in each partition, where known
    */
-  BarrierHold.Check check(int partition, Map<Integer, Integer> reached) {
+  BarrierGate.Check check(int partition, Map<Integer, Integer> reached) {
     for (int to = 1; to < counts.size(); to++) {
       Set<Integer> awaited =
           partition < counts.get(to) ? awaited(partition, to, reached) : Set.of();
       if (!awaited.isEmpty()) {
-        return new BarrierHold.Check(counts.get(to - 1), awaited);
+        return new BarrierGate.Check(counts.get(to - 1), awaited);
       }
     }
-    return new BarrierHold.Check(counts.get(counts.size() - 1), Set.of());
+    return new BarrierGate.Check(counts.get(counts.size() - 1), Set.of());
   }
 
   /** Considers all earlier counts, because a key may have no records under the previous one. */

@@ -8,7 +8,7 @@
  *   <li>When all barriers are committed, {@code PublishPartitions} shows the new count, and
  *       producers reroute. Every write with the old count thus precedes every write with the new
  *       one.
- *   <li>A {@code BarrierHold} stops each group at the barrier until the group has reached the
+ *   <li>A {@code BarrierGate} stops each group at the barrier until the group has reached the
  *       barriers of the partitions from which keys have moved. {@code KeyMoves} determines those.
  * </ol>
  *

@@ -22,7 +22,7 @@ import io.millrace.broker.partition.common.PartitionId;
 import io.millrace.broker.partition.common.PartitionSettings;
 import io.millrace.broker.partition.common.PartitionTransactions;
 import io.millrace.broker.partition.common.PartitionView;
-import io.millrace.broker.partition.growth.BarrierHolds;
+import io.millrace.broker.partition.growth.BarrierGates;
 import io.millrace.broker.partition.message.GroupCommand;
 import io.millrace.broker.partition.message.ProducerImage;
 import io.millrace.broker.partition.offsets.GroupOffsetManager;
@@ -90,7 +90,7 @@ public final class Partition implements PartitionView, ReplicaStateMachine {
   private final Sequencer sequencer;
   private final GroupOffsetManager groups;
   private final AppendRules rules;
-  private final BarrierHolds holds;
+  private final BarrierGates barrierGates;
   private final PartitionMaintenance maintenance;
   private final Map<ControlType, PartitionExtension> extensions;
   private final PartitionTransactions transactions;
@@ -139,7 +139,7 @@ public final class Partition implements PartitionView, ReplicaStateMachine {
     this.rules =
         new AppendRules(
             id, environment.clock(), settings.maxRecordBytes(), state::barriers, transactions);
-    this.holds = new BarrierHolds(state::barriers, this::highWatermark, this::wakeFetches);
+    this.barrierGates = new BarrierGates(state::barriers, this::highWatermark, this::wakeFetches);
     this.sequencer =
         new Sequencer(
             id, settings, environment, raft, rules, state.producers(), log.prefix()::recordBytes);
@@ -498,8 +498,8 @@ public final class Partition implements PartitionView, ReplicaStateMachine {
   }
 
   @Override
-  public BarrierHolds holds() {
-    return holds;
+  public BarrierGates barrierGates() {
+    return barrierGates;
   }
 
   public PartitionMaintenance maintenance() {

@@ -113,7 +113,7 @@ public final class PartitionMaintenance {
     long end = partition.lastStableOffset();
     long newestTime = partition.logTime();
     long from = partition.logStartOffset();
-    long now = environment.clock().elapsedMillis();
+    long now = environment.clock().clusterMillis();
     long limit = Math.min(end, partition.extension(ControlType.QUEUE).retainFrom());
     long to = policy.logStartOffset(segments, from, limit, newestTime, now);
     if (to > from && retentionInFlight.compareAndSet(false, true)) {

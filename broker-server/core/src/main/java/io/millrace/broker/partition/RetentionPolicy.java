@@ -14,7 +14,7 @@ import java.util.List;
  *
  * @param millis the retention time, or 0 for unlimited
  * @param bytes the maximum size of a partition's record batches, or 0 for unlimited
- * @param restoredMillis the elapsed time from which the age of older records counts, or 0
+ * @param restoredMillis the cluster time from which the age of older records counts, or 0
  */
 public record RetentionPolicy(long millis, long bytes, long restoredMillis) {
 
@@ -39,7 +39,7 @@ public record RetentionPolicy(long millis, long bytes, long restoredMillis) {
    * @param segments the leader's segments, oldest first
    * @param highWatermark read after {@code segments}
    * @param logTime read after {@code highWatermark}, so that no committed record is newer
-   * @param now the elapsed time, in milliseconds
+   * @param now the cluster time, in milliseconds
    */
   long logStartOffset(
       List<SegmentStats> segments,

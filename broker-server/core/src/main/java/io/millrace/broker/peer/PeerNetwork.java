@@ -266,7 +266,7 @@ public final class PeerNetwork implements AutoCloseable {
           brokerId,
           new ClusterClock.Reading(
               ping.getClockMillis(),
-              ping.getElapsedMillis(),
+              ping.getClusterMillis(),
               ping.getPendingDowntimeMillis(),
               ping.getClockSynchronized()));
     }
@@ -364,7 +364,7 @@ public final class PeerNetwork implements AutoCloseable {
                 .setUplinkSaturated(context.uplinks().contains(identity().brokerId()))
                 .addAllReachable(links.reachable())
                 .setClockMillis(time.localWallMillis())
-                .setElapsedMillis(time.elapsedMillis())
+                .setClusterMillis(time.clusterMillis())
                 .setPendingDowntimeMillis(time.pendingDowntimeMillis())
                 .setClockSynchronized(time.isSynchronized())
                 .build();

@@ -5,20 +5,20 @@ import java.util.Queue;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Passes a leader's proposals to Raft, or holds them back for a moment while a backup notes where
- * the logs end. Their order is kept. The proposers limit how many are in flight, which also bounds
- * the number that wait here. Thread-safe.
+ * Passes a leader's proposals to Raft, or pauses them for a moment while a backup notes where the
+ * logs end. Their order is kept. The proposers limit how many are in flight, which also bounds the
+ * number that wait here. Thread-safe.
  */
 final class ProposalGate {
 
   private final Queue<Runnable> waiting = new ArrayDeque<>();
-  private int holds;
+  private int pauses;
   private boolean draining;
 
-  /** Makes a proposal now, or when the last hold ends. */
+  /** Makes a proposal now, or when the last pause ends. */
   void pass(Runnable proposal) {
     synchronized (this) {
-      if (holds > 0 || draining) {
+      if (pauses > 0 || draining) {
         waiting.add(proposal);
         return;
       }
@@ -26,14 +26,14 @@ final class ProposalGate {
     proposal.run();
   }
 
-  synchronized void hold() {
-    holds++;
+  synchronized void pause() {
+    pauses++;
   }
 
-  /** Ends one hold. The proposals run without the lock, because their callbacks may propose. */
+  /** Ends one pause. The proposals run without the lock, because their callbacks may propose. */
   void release() {
     synchronized (this) {
-      holds--;
+      pauses--;
       if (draining) {
         return;
       }
@@ -45,7 +45,7 @@ final class ProposalGate {
   }
 
   private synchronized @Nullable Runnable next() {
-    draining = holds == 0 && !waiting.isEmpty();
+    draining = pauses == 0 && !waiting.isEmpty();
     return draining ? waiting.remove() : null;
   }
 }

@@ -10,7 +10,7 @@ import io.millrace.broker.peer.PeerNetwork;
 import io.millrace.broker.raft.RaftSettings;
 import io.millrace.broker.raft.flow.SendBudgets;
 import io.millrace.broker.raft.storage.HardStateStore;
-import io.millrace.broker.raft.transport.QuietFollowers;
+import io.millrace.broker.raft.transport.QuiescentFollowers;
 import io.millrace.broker.raft.transport.RaftTransport;
 
 /**
@@ -27,7 +27,7 @@ public record RaftContext(
     HardStateStore hardState,
     PeerNetwork network,
     RaftTransport requests,
-    QuietFollowers quietFollowers,
+    QuiescentFollowers quiescentFollowers,
     RaftSettings settings,
     DiskSpace diskSpace,
     DiskLane diskLane,

@@ -281,8 +281,8 @@ public final class Replica implements RaftGroup {
   /**
    * Keeps new proposals out of the log until the returned action is run, which must happen once.
    */
-  public Runnable holdProposals() {
-    gate.hold();
+  public Runnable pauseProposals() {
+    gate.pause();
     return gate::release;
   }
 

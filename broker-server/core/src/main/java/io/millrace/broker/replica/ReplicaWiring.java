@@ -158,7 +158,7 @@ public final class ReplicaWiring {
         new RaftNodeOptions.Group(
             context.network(),
             context.requests(),
-            context.quietFollowers(),
+            context.quiescentFollowers(),
             // A peer can connect before the node has initialized its replicators.
             () ->
                 node.getNodeState() == State.STATE_UNINITIALIZED
@@ -187,7 +187,7 @@ public final class ReplicaWiring {
   }
 
   private void preVoteRequested(int candidate, long nextTerm) {
-    context.quietFollowers().campaigned(spec.groupId());
+    context.quiescentFollowers().campaigned(spec.groupId());
     policy.preVoteRequested(candidate, nextTerm);
   }
 

@@ -12,19 +12,19 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Saves a reading of the {@link ClusterClock}, so that the elapsed time continues after a restart.
+ * Saves a reading of the {@link ClusterClock}, so that the cluster time continues after a restart.
  * Without it, the next start would take every step of the wall clock so far for downtime.
  *
  * <p>Thread-safe. Saving blocks on the disk.
  */
 public final class ClockFile {
 
-  /** Limits how much elapsed time is forgotten if a power loss also sets the wall clock back. */
+  /** Limits how much cluster time is forgotten if a power loss also sets the wall clock back. */
   static final long SAVE_INTERVAL_MILLIS = 10_000;
 
   private static final Logger LOG = LoggerFactory.getLogger(ClockFile.class);
 
-  /** Stands in for a missing file. The estimated elapsed time is then the wall time. */
+  /** Stands in for a missing file. The estimated cluster time is then the wall time. */
   private static final Reading EPOCH = new Reading(0, 0, 0, false);
 
   private final ChecksummedProperties file;
@@ -84,7 +84,7 @@ public final class ClockFile {
   /** Saves a reading if the last one is old or a clock has stepped. Call it frequently. */
   public synchronized void saveIfDue() {
     Reading now = clock.read();
-    long age = now.elapsedMillis() - last.elapsedMillis();
+    long age = now.clusterMillis() - last.clusterMillis();
     long step = now.localWallMillis() - last.localWallMillis() - age;
     boolean stepped = Math.abs(step) > ClusterClock.TOLERANCE_MILLIS;
     if (stepped && last.isSynchronized()) {
@@ -111,7 +111,7 @@ public final class ClockFile {
               "monotonic", Long.toString(clock.monotonicMillis()),
               "boot", bootId,
               "wall", Long.toString(last.localWallMillis()),
-              "elapsed", Long.toString(last.elapsedMillis()),
+              "elapsed", Long.toString(last.clusterMillis()),
               "pending", Long.toString(last.pendingDowntimeMillis()),
               "synchronized", Boolean.toString(last.isSynchronized())));
       isFailing = false;

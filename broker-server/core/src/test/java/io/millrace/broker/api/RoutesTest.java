@@ -242,7 +242,7 @@ class RoutesTest {
     LeaderAnnouncement announcement =
         LeaderAnnouncement.newBuilder()
             .setBrokerId(2)
-            .setMetadataIdx(7)
+            .setMetadataGeneration(7)
             .addLed(
                 LedPartition.newBuilder()
                     .setTopicId(Uuids.toBytes(TOPIC))

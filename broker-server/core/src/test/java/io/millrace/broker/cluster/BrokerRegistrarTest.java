@@ -19,7 +19,7 @@ class BrokerRegistrarTest {
         cluster.scheduler,
         rejections::add,
         Commands::register,
-        idx -> {});
+        generation -> {});
   }
 
   private BrokerEntry registered(int broker) {

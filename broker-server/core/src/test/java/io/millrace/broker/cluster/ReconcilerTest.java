@@ -201,7 +201,7 @@ class ReconcilerTest {
 
     PartitionEntry partition = metadata.truth().topic(ORDERS).partition(0);
     assertThat(partition.voters()).extracting(ReplicaEntry::broker).containsExactly(1, 2, 3);
-    assertThat(partition.onBroker(2).idx()).isEqualTo(1);
+    assertThat(partition.onBroker(2).generation()).isEqualTo(1);
     assertThat(partition.leaving())
         .containsExactly(
             new ReplicaEntry(2, ReplicaEntry.NO_DIRECTORY, 0, true, ReplicaEntry.Role.LEAVING));
@@ -575,13 +575,14 @@ class ReconcilerTest {
     assertThat(replicas.quarantined()).containsExactly(REPLICA);
     assertThat(replicas.deletions).isZero();
     ReplicaId successor =
-        new ReplicaId(ORDERS, 0, metadata.truth().topic(ORDERS).partition(0).onBroker(2).idx());
+        new ReplicaId(
+            ORDERS, 0, metadata.truth().topic(ORDERS).partition(0).onBroker(2).generation());
     pass();
     pass();
     assertThat(replicas.running()).containsExactly(successor);
   }
 
-  /** An unreadable identity file makes the directory look like that of idx 0. */
+  /** An unreadable identity file makes the directory look like that of generation 0. */
   @Test
   void keepsASuccessorWithACorruptIdentityFile() {
     metadata.commit(Commands.create("orders", ORDERS, List.of(1, 2, 3)));
@@ -594,10 +595,11 @@ class ReconcilerTest {
       pass();
     }
     ReplicaId successor =
-        new ReplicaId(ORDERS, 0, metadata.truth().topic(ORDERS).partition(0).onBroker(2).idx());
+        new ReplicaId(
+            ORDERS, 0, metadata.truth().topic(ORDERS).partition(0).onBroker(2).generation());
     assertThat(replicas.running()).containsExactly(successor);
 
-    replicas.empty(REPLICA); // The directory is now listed with idx 0.
+    replicas.empty(REPLICA); // The directory is now listed with generation 0.
     for (int i = 0; i < 5; i++) {
       clock.advance(RetryTable.INITIAL_BACKOFF_MILLIS);
       pass();

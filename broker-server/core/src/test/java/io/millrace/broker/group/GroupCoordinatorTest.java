@@ -631,7 +631,7 @@ class GroupCoordinatorTest {
   }
 
   @Test
-  void finishedRequestEndsHold() {
+  void finishedRequestEndsFreeze() {
     assertThat(fenceEpoch(reset(false))).isEqualTo(101);
     assertThat(send(join("a")).error()).isEqualTo(ErrorCode.NOT_READY);
     finished(101);
@@ -639,7 +639,7 @@ class GroupCoordinatorTest {
   }
 
   @Test
-  void finishedRequestKeepsLaterHold() {
+  void finishedRequestKeepsLaterFreeze() {
     assertThat(fenceEpoch(reset(false))).isEqualTo(101);
     assertThat(reset(false).error()).isEqualTo(ErrorCode.NOT_READY);
     finished(101);

@@ -247,7 +247,7 @@ class PartitionTest {
     restored.maintenance().appendBarrier(9);
     fixture.raft.commitAll();
     assertThat(restored.highWatermark()).isEqualTo(3);
-    assertThat(restored.holds().barriers()).isEqualTo(Barriers.NONE.with(9, 1));
+    assertThat(restored.barrierGates().barriers()).isEqualTo(Barriers.NONE.with(9, 1));
   }
 
   private static CompletableFuture<AppendResult> appendRouted(

@@ -45,7 +45,7 @@ public final class TestEnvironments {
         new Scheduler() {
           @Override
           public long nowMillis() {
-            return clock.elapsedMillis();
+            return clock.clusterMillis();
           }
 
           @Override

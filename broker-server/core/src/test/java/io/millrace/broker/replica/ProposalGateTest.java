@@ -12,10 +12,10 @@ class ProposalGateTest {
   private final List<Integer> proposed = new ArrayList<>();
 
   @Test
-  void proposalsWaitForTheLastHold() {
+  void proposalsWaitForTheLastPause() {
     propose(1);
-    gate.hold();
-    gate.hold();
+    gate.pause();
+    gate.pause();
     propose(2);
     gate.release();
     assertThat(proposed).containsExactly(1);
@@ -27,7 +27,7 @@ class ProposalGateTest {
 
   @Test
   void newProposalDoesNotOvertakeWaitingOnes() {
-    gate.hold();
+    gate.pause();
     gate.pass(() -> propose(2));
     propose(1);
 

@@ -20,7 +20,7 @@ class ClusterClockTest {
   }
 
   private void peerShows(int brokerId, long wallMillis) {
-    clock.updatePeer(brokerId, new Reading(wallMillis, clock.elapsedMillis(), 0, true));
+    clock.updatePeer(brokerId, new Reading(wallMillis, clock.clusterMillis(), 0, true));
   }
 
   @Test
@@ -64,7 +64,7 @@ class ClusterClockTest {
   void brokerThatWasSuspendedAdoptsThePeersElapsedTime() {
     clock.updatePeer(2, new Reading(own, own + MINUTE, 0, true));
     clock.updatePeer(3, new Reading(own, own, 0, true));
-    assertThat(clock.elapsedMillis()).isEqualTo(own + MINUTE);
+    assertThat(clock.clusterMillis()).isEqualTo(own + MINUTE);
   }
 
   @Test
@@ -79,22 +79,22 @@ class ClusterClockTest {
     clock.updatePeer(2, new Reading(own, stopped + 7000, MINUTE, false));
     clock.acceptDowntime();
 
-    assertThat(clock.elapsedMillis()).isEqualTo(own);
+    assertThat(clock.clusterMillis()).isEqualTo(own);
   }
 
   @Test
   void roundingErrorOfAPeerIsNotAdopted() {
     clock.updatePeer(2, new Reading(own, own + 1, 0, true));
-    assertThat(clock.elapsedMillis()).isEqualTo(own);
+    assertThat(clock.clusterMillis()).isEqualTo(own);
   }
 
   @Test
   void showsAnElapsedTimeOnTheCorrectedWallClock() {
-    long started = clock.elapsedMillis();
+    long started = clock.clusterMillis();
     pass(MINUTE);
     own -= YEAR;
     assertThat(clock.toWallMillis(started)).isEqualTo(own - MINUTE);
     assertThat(clock.toWallMillis(0)).isZero();
-    assertThat(clock.now().toElapsed(Long.MAX_VALUE)).isEqualTo(Long.MAX_VALUE);
+    assertThat(clock.now().toClusterTime(Long.MAX_VALUE)).isEqualTo(Long.MAX_VALUE);
   }
 }

@@ -47,7 +47,7 @@ import org.apache.kafka.common.requests.JoinGroupRequest;
  * <p>A join, a leave or an expired session starts the next rebalance. One member, the leader,
  * computes the assignment. The coordinator passes it on as opaque bytes, so cooperative rebalancing
  * (KIP-429), Streams and Connect need no support here. While the group also has members with {@code
- * group.protocol=consumer}, the broker computes the assignment instead: see {@link StandIns}.
+ * group.protocol=consumer}, the broker computes the assignment instead: see {@link ProxyMembers}.
  *
  * <p>A generation or an assignment is stored before any member learns of it. The next coordinator
  * therefore continues a stable group without a rebalance, and never reuses a generation.
@@ -204,7 +204,7 @@ final class ClassicGroup {
     if (isLeader(before)) {
       leader = member.id();
     }
-    // In a mixed group, the new member's stand-in must first take over the partitions.
+    // In a mixed group, the new member's proxy member must first take over the partitions.
     if (state != STABLE
         || brokerAssigned
         || !selectProtocol().equals(protocol)

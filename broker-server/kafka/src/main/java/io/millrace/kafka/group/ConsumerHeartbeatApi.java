@@ -76,8 +76,9 @@ final class ConsumerHeartbeatApi {
     Ids.check("MemberId", data.memberId(), GroupNames.MAX_CHARS);
     Ids.check("InstanceId", data.instanceId(), GroupNames.MAX_CHARS);
     Ids.check("RackId", data.rackId(), GroupNames.MAX_CHARS);
-    if (StandIns.isStandIn(data.memberId())) {
-      throw Errors.INVALID_REQUEST.exception("MemberId must not start with " + StandIns.ID_PREFIX);
+    if (ProxyMembers.isProxyMember(data.memberId())) {
+      throw Errors.INVALID_REQUEST.exception(
+          "MemberId must not start with " + ProxyMembers.ID_PREFIX);
     }
     if (epoch == JOIN_GROUP_MEMBER_EPOCH
         && (!MemberFields.areAllIn(data) || !data.topicPartitions().isEmpty())) {

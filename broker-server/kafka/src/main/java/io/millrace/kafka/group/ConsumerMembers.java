@@ -420,7 +420,7 @@ final class ConsumerMembers {
         entry == null || !entry.usesConsumerProtocol()
             ? null
             : instance == null ? entry.members().get(id) : entry.byInstance(instance);
-    if (member == null || StandIns.isStandIn(id)) {
+    if (member == null || ProxyMembers.isProxyMember(id)) {
       throw Errors.UNKNOWN_MEMBER_ID.exception(
           "Member %s of group %s has expired or was removed. Rejoin".formatted(id, group));
     }
@@ -539,7 +539,7 @@ final class ConsumerMembers {
     ConsumerGroupEntry entry = environment.entry();
     return (entry == null
             || !entry.usesConsumerProtocol()
-            || entry.members().keySet().stream().allMatch(StandIns::isStandIn))
+            || entry.members().keySet().stream().allMatch(ProxyMembers::isProxyMember))
         && members.values().stream().allMatch(member -> member.waiting == 0);
   }
 }

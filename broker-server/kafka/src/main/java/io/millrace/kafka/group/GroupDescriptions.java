@@ -70,7 +70,7 @@ final class GroupDescriptions {
       }
       var described =
           new DescribedGroupMember()
-              .setMemberId(StandIns.memberId(member.id()))
+              .setMemberId(ProxyMembers.memberId(member.id()))
               .setClientId(member.clientId());
       result.members().add(described.setMemberAssignment(ConsumerPayloads.assignment(assignment)));
     }
@@ -121,8 +121,8 @@ final class GroupDescriptions {
               .setSubscribedTopicRegex(fields.matches().regex())
               .setAssignment(assignment(assigned, metadata, caller))
               .setTargetAssignment(assignment(member.target().keySet(), metadata, caller));
-      if (StandIns.isStandIn(member.id())) {
-        described.setMemberId(StandIns.memberId(member.id())).setMemberType(CLASSIC_MEMBER);
+      if (ProxyMembers.isProxyMember(member.id())) {
+        described.setMemberId(ProxyMembers.memberId(member.id())).setMemberType(CLASSIC_MEMBER);
         described.setMemberEpoch(group.membership.generation());
         ClassicMember classic = group.membership.member(described.memberId());
         described.setClientHost(classic == null ? "" : classic.image.getHost());

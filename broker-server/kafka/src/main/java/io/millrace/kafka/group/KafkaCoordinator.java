@@ -126,7 +126,7 @@ final class KafkaCoordinator
     @Override
     public boolean hasConsumerInstance(String instance) {
       MemberEntry owner = usesConsumerProtocol() ? entry().byInstance(instance) : null;
-      return owner != null && !StandIns.isStandIn(owner.id());
+      return owner != null && !ProxyMembers.isProxyMember(owner.id());
     }
 
     @Override
@@ -429,7 +429,7 @@ final class KafkaCoordinator
           "Group %s has native clients as members. Stop them, or use another group.id"
               .formatted(name));
     }
-    if (group.deleting || nativeGroups.isHeld(name)) {
+    if (group.deleting || nativeGroups.isFrozen(name)) {
       throw Errors.COORDINATOR_LOAD_IN_PROGRESS.exception();
     }
 
@@ -552,7 +552,7 @@ final class KafkaCoordinator
     request
         .getExpiryBuilder()
         .setEpoch(group.entry() == null ? 0 : group.entry().epoch())
-        .setCutoffMillis(services.clock().elapsedMillis());
+        .setCutoffMillis(services.clock().clusterMillis());
     group
         .replicated
         .read(state().partitionKeys())

@@ -24,9 +24,9 @@ import org.apache.kafka.common.protocol.Errors;
  *           last consumer member leaves            first classic member joins
  * </pre>
  *
- * <p>A mixed group is a consumer group in which some members are {@link StandIns}. So only the
+ * <p>A mixed group is a consumer group in which some members are {@link ProxyMembers}. So only the
  * steps on the left convert anything. Each is one metadata entry, which changes the group's flag
- * and adds or removes all stand-ins. A new coordinator therefore never finds half a conversion.
+ * and adds or removes all proxy members. A new coordinator therefore never finds half a conversion.
  * Confined to the coordinator thread.
  */
 final class ProtocolMigration {
@@ -49,7 +49,7 @@ final class ProtocolMigration {
   private final ClassicGroup classic;
   private final ConsumerMembers consumers;
   private final ReplicatedGroup replicated;
-  private final StandIns standIns;
+  private final ProxyMembers proxyMembers;
   private final Environment environment;
   private long noDowngradeBeforeMillis = Long.MIN_VALUE;
 
@@ -62,7 +62,7 @@ final class ProtocolMigration {
     this.consumers = consumers;
     this.replicated = replicated;
     this.environment = environment;
-    standIns = new StandIns(classic, consumers, environment);
+    proxyMembers = new ProxyMembers(classic, consumers, environment);
   }
 
   /**
@@ -80,7 +80,7 @@ final class ProtocolMigration {
     }
     boolean converted = classic.isBrokerAssigned();
     if (!converted) {
-      List<MemberEntry> members = createStandIns(authorize);
+      List<MemberEntry> members = createProxyMembers(authorize);
       // During a rebalance, members can still commit partitions that they no longer list.
       if (!classic.isRebalancing()) {
         replicated.replaceNativeMembers(members);
@@ -96,7 +96,7 @@ final class ProtocolMigration {
 
   /**
    * Removes a static classic member, and returns whether that has yet to be stored. Until then, a
-   * new coordinator would restore the member, and its stand-in would fence the successor.
+   * new coordinator would restore the member, and its proxy member would fence the successor.
    */
   private boolean removeClassicInstance(String instance) {
     ClassicMember member = classic.byInstance(instance);
@@ -116,16 +116,17 @@ final class ProtocolMigration {
     return isStored;
   }
 
-  private List<MemberEntry> createStandIns(Consumer<String> authorize) {
+  private List<MemberEntry> createProxyMembers(Consumer<String> authorize) {
     List<MemberEntry> created = new ArrayList<>();
     long bytes = classic.bytes();
     for (ClassicMember member : classic.members()) {
-      MemberEntry standIn = standInFor(classic.protocolType(), member, Errors.GROUP_ID_NOT_FOUND);
-      standIn.subscription().topics().forEach(authorize);
-      int partitions = standIn.target().size() + standIn.releasing().size();
-      bytes += GroupFootprint.of(standIn, partitions);
+      MemberEntry proxyMember =
+          proxyMemberFor(classic.protocolType(), member, Errors.GROUP_ID_NOT_FOUND);
+      proxyMember.subscription().topics().forEach(authorize);
+      int partitions = proxyMember.target().size() + proxyMember.releasing().size();
+      bytes += GroupFootprint.of(proxyMember, partitions);
       environment.reserve(bytes);
-      created.add(standIn);
+      created.add(proxyMember);
     }
     return created;
   }
@@ -139,13 +140,14 @@ final class ProtocolMigration {
       downgrade();
     } else {
       var member = new ClassicMember(request, environment.nowMillis());
-      MemberEntry standIn = standInFor(protocolType, member, Errors.INCONSISTENT_GROUP_PROTOCOL);
-      standIn.subscription().topics().forEach(authorize);
+      MemberEntry proxyMember =
+          proxyMemberFor(protocolType, member, Errors.INCONSISTENT_GROUP_PROTOCOL);
+      proxyMember.subscription().topics().forEach(authorize);
     }
   }
 
-  /** Returns a member's stand-in, or throws the error if the broker cannot assign for it. */
-  private MemberEntry standInFor(String protocolType, ClassicMember member, Errors error) {
+  /** Returns a member's proxy member, or throws the error if the broker cannot assign for it. */
+  private MemberEntry proxyMemberFor(String protocolType, ClassicMember member, Errors error) {
     if (!protocolType.equals(ConsumerProtocol.PROTOCOL_TYPE) || member.protocols().isEmpty()) {
       throw cannotMix(member, error, "It is not a consumer");
     }
@@ -154,7 +156,7 @@ final class ProtocolMigration {
       throw cannotMix(member, error, "Its assignor adds data that the broker cannot compute");
     }
     try {
-      return standIns.create(member);
+      return proxyMembers.create(member);
     } catch (InvalidRequestException e) {
       throw cannotMix(member, error, e.getMessage());
     }
@@ -166,7 +168,7 @@ final class ProtocolMigration {
             .formatted(member.id(), reason));
   }
 
-  /** Drives the stand-ins, and makes a group classic again if only classic members remain. */
+  /** Drives the proxy members, and makes a group classic again if only classic members remain. */
   void tick() {
     if (!classic.isBrokerAssigned() || !isStoredAsConsumerGroup()) {
       return;
@@ -176,7 +178,7 @@ final class ProtocolMigration {
         && environment.nowMillis() >= noDowngradeBeforeMillis) {
       downgrade();
     } else {
-      standIns.tick();
+      proxyMembers.tick();
     }
   }
 
@@ -187,10 +189,10 @@ final class ProtocolMigration {
 
   /**
    * Returns whether the classic group checks this sender's commits. A classic member that has lost
-   * its stand-in has lost its partitions too, and is rejected as an unknown consumer member.
+   * its proxy member has lost its partitions too, and is rejected as an unknown consumer member.
    */
   boolean commitsAsClassic(String id) {
-    return !isStoredAsConsumerGroup() || standIns.existsFor(id);
+    return !isStoredAsConsumerGroup() || proxyMembers.existsFor(id);
   }
 
   private boolean isStoredAsConsumerGroup() {

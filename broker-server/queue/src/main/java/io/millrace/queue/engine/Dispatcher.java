@@ -10,7 +10,7 @@ import io.millrace.broker.common.SharedBudget;
 import io.millrace.broker.common.Status;
 import io.millrace.broker.limit.Quota;
 import io.millrace.broker.partition.Partition;
-import io.millrace.broker.partition.growth.BarrierHold;
+import io.millrace.broker.partition.growth.BarrierGate;
 import io.millrace.common.ErrorCode;
 import io.millrace.protocol.batch.ControlType;
 import io.millrace.protocol.batch.InvalidBatchException;
@@ -115,7 +115,7 @@ public final class Dispatcher implements PartitionChooser.Candidate {
 
   private QueueState state;
   private DedupWindow dedup;
-  private BarrierHold barrier;
+  private BarrierGate barrier;
   private Future<?> timer = CompletableFuture.completedFuture(null);
   private Failure closeReason;
   private long openHighWatermark;
@@ -148,7 +148,7 @@ public final class Dispatcher implements PartitionChooser.Candidate {
             queue.getId(),
             thread,
             this::replicated);
-    barrier = partition.holds().newHold(queue.getName(), queue.getId(), wake);
+    barrier = partition.barrierGates().newGate(queue.getName(), queue.getId(), wake);
   }
 
   void start() {
@@ -197,7 +197,7 @@ public final class Dispatcher implements PartitionChooser.Candidate {
     }
     state = owner.copyOfState(queue.getId());
     engine = newEngine();
-    engine.renewLeases(service.clock.elapsedMillis());
+    engine.renewLeases(service.clock.clusterMillis());
     tick();
   }
 
@@ -256,7 +256,7 @@ public final class Dispatcher implements PartitionChooser.Candidate {
   /** Returns the first record that the one at an offset could be a duplicate of. */
   private long windowStart(long offset) {
     return log.indexStart(
-        queue.getSettings(), state.startOffset(), offset, service.clock.elapsedMillis());
+        queue.getSettings(), state.startOffset(), offset, service.clock.clusterMillis());
   }
 
   private void forgetOldIds() {
@@ -276,7 +276,7 @@ public final class Dispatcher implements PartitionChooser.Candidate {
   /** Accounts for memory and publishes the statistics. */
   private void tick() {
     forgetOldIds();
-    if (copying && service.clock.elapsedMillis() - copyStartMillis > SLOW_COPY_MILLIS) {
+    if (copying && service.clock.clusterMillis() - copyStartMillis > SLOW_COPY_MILLIS) {
       reportDeadLetterProblem("its leader has not acknowledged the last write yet");
     }
     long indexBytes = engine.compressIndex();
@@ -311,7 +311,7 @@ public final class Dispatcher implements PartitionChooser.Candidate {
       scan();
       copyDeadLetters();
       timer.cancel(false);
-      long delay = engine.nextTimer() - service.clock.elapsedMillis();
+      long delay = engine.nextTimer() - service.clock.clusterMillis();
       if (delay < TICK_MILLIS) {
         timer = thread.schedule(delay, wake);
       }
@@ -477,7 +477,7 @@ public final class Dispatcher implements PartitionChooser.Candidate {
       return;
     }
     copying = true;
-    copyStartMillis = service.clock.elapsedMillis();
+    copyStartMillis = service.clock.clusterMillis();
     // A failed commit closes the dispatcher.
     batcher
         .whenCommitted()
@@ -620,7 +620,7 @@ public final class Dispatcher implements PartitionChooser.Candidate {
 
   public BareResponse reset(long offset) {
     engine.reset(nearestOffset(offset));
-    barrier = partition.holds().newHold(queue.getName(), queue.getId(), wake);
+    barrier = partition.barrierGates().newGate(queue.getName(), queue.getId(), wake);
     return BareResponse.getDefaultInstance();
   }
 
@@ -661,7 +661,7 @@ public final class Dispatcher implements PartitionChooser.Candidate {
       }
       if (info.getState() == QueueRecordState.RECORD_DELAYED && info.getUntilMillis() == 0) {
         boolean delayEndsFirst =
-            record.delayEnd() < service.clock.now().toElapsed(record.deliverAt());
+            record.delayEnd() < service.clock.now().toClusterTime(record.deliverAt());
         info.setUntilMillis(
             delayEndsFirst ? service.clock.toWallMillis(record.delayEnd()) : record.deliverAt());
       }
@@ -673,7 +673,7 @@ public final class Dispatcher implements PartitionChooser.Candidate {
     var stats = engine.stats(partition.lastStableOffset()).setPartition(partition.id().partition());
     if (state.firstUnfinished() < stats.getHighWatermark()) {
       stats.setOldestAgeMillis(
-          Math.max(1, service.clock.elapsedMillis() - log.timeOf(state.firstUnfinished())));
+          Math.max(1, service.clock.clusterMillis() - log.timeOf(state.firstUnfinished())));
     }
     if (stats.getDead() > 0 && !deadLetterProblem.isEmpty()) {
       stats.setProblem(deadLetterProblem);
@@ -695,8 +695,9 @@ public final class Dispatcher implements PartitionChooser.Candidate {
     } else if (queue.getSettings().getOrdered() && !barrier.describe().isEmpty()) {
       stats.setProblem(barrier.describe());
     } else {
-      String hold = partition.transactions().describeHold(state.firstUnfinished());
-      stats.setProblem(hold.isEmpty() ? engine.describeStall(stats.getHighWatermark()) : hold);
+      String blocker = partition.transactions().describeBlocker(state.firstUnfinished());
+      stats.setProblem(
+          blocker.isEmpty() ? engine.describeStall(stats.getHighWatermark()) : blocker);
     }
     return stats.build();
   }

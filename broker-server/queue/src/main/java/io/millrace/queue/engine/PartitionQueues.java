@@ -186,7 +186,7 @@ public final class PartitionQueues implements PartitionExtension {
     }
     long offset = Long.MAX_VALUE;
     for (QueueInfo queue : defined.values()) {
-      long now = service.clock.elapsedMillis();
+      long now = service.clock.clusterMillis();
       offset =
           Math.min(
               offset,

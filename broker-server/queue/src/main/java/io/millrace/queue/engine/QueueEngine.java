@@ -56,12 +56,12 @@ import java.util.stream.Stream;
  * <p><b>Crashes.</b> A record that kills its consumer shows only as an expired lease, and the
  * leases of all its neighbours in that process expire with it. Counting these as failed attempts
  * would dead-letter good records. A live consumer reports a record that has taken too long as a
- * failure. So an expired lease is excused, unless the record was running alone:
+ * failure. So an expired lease is uncounted, unless the record was running alone:
  *
  * <pre>
- * A and B are leased together, and A crashes the process     both are excused
+ * A and B are leased together, and A crashes the process     both are uncounted
  * the same happens again                                     both become suspects
- * the consumer isolates A, and crashes                       A is to blame
+ * the consumer isolates A, and crashes                       A's attempt counts
  * the consumer isolates B, and acks it                       B is finished
  * </pre>
  *
@@ -284,7 +284,7 @@ public final class QueueEngine implements AutoCloseable {
     }
   }
 
-  /** Returns an elapsed time before which {@link #advance} has nothing to do. */
+  /** Returns a cluster time before which {@link #advance} has nothing to do. */
   long nextTimer() {
     long deadline = deadlines.isEmpty() ? Long.MAX_VALUE : deadlines.first().time();
     return canDiscard() ? now.elapsed() : Math.min(deadline, index.nextTimer(now));
@@ -296,20 +296,21 @@ public final class QueueEngine implements AutoCloseable {
       expiredLeases.remove(expiredLeases.iterator().next());
     }
     String reason = "the lease of consumer " + leased.getConsumer() + " expired";
-    return isToBlame(leased)
+    return countsAsAttempt(leased)
         ? fail(leased, reason, "")
-        : interrupted(leased).setExcused(leased.getExcused() + (leased.getIsolated() ? 0 : 1));
+        : interrupted(leased)
+            .setUncountedAttempts(leased.getUncountedAttempts() + (leased.getIsolated() ? 0 : 1));
   }
 
   private Delivery.Builder abandon(Delivery leased) {
-    if (isToBlame(leased)) {
+    if (countsAsAttempt(leased)) {
       return fail(leased, "consumer " + leased.getConsumer() + " stopped while processing it", "");
     }
     return interrupted(leased).setAttempts(leased.getAttempts() - (leased.getIsolated() ? 0 : 1));
   }
 
-  /** Once a record has crashed a consumer on its own, its excused attempts count as well. */
-  private boolean isToBlame(Delivery leased) {
+  /** Once a record has crashed a consumer on its own, its uncounted attempts count as well. */
+  private boolean countsAsAttempt(Delivery leased) {
     return (leased.getIsolated() || leased.getInterruptions() >= MAX_INTERRUPTIONS)
         && leased.getAttempts() >= settings.getMaxAttempts();
   }
@@ -547,7 +548,7 @@ public final class QueueEngine implements AutoCloseable {
 
   /** Returns the number of attempts that count against the record, if the current one fails. */
   private static int failures(Delivery leased) {
-    return leased.getAttempts() - leased.getExcused();
+    return leased.getAttempts() - leased.getUncountedAttempts();
   }
 
   private Delivery.Builder waiting(Delivery previous, long delayMillis) {
@@ -575,7 +576,7 @@ public final class QueueEngine implements AutoCloseable {
     return Delivery.newBuilder()
         .setPhase(phase)
         .setAttempts(previous.getAttempts())
-        .setExcused(previous.getExcused())
+        .setUncountedAttempts(previous.getUncountedAttempts())
         .setInterruptions(previous.getInterruptions())
         .setFirstFailureMillis(previous.getFirstFailureMillis());
   }
@@ -644,7 +645,8 @@ public final class QueueEngine implements AutoCloseable {
           queue.getName());
     }
     if (!skip) {
-      update(List.of(offset), previous -> waiting(previous, 0).setAttempts(0).setExcused(0));
+      update(
+          List.of(offset), previous -> waiting(previous, 0).setAttempts(0).setUncountedAttempts(0));
     } else if (oversized.contains(offset)) {
       finish(List.of(offset), Disposition.PURGED);
     } else if (delivery.getPhase() == Phase.BLOCKING) {

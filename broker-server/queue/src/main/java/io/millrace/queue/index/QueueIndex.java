@@ -59,7 +59,7 @@ public final class QueueIndex implements AutoCloseable {
   private final KeyChains chains;
   private final DedupWindow dedup;
 
-  // Durations, in elapsed time.
+  // Durations, in cluster time.
   private final TimerTable delayEnds;
   private final List<long[]> newDelayEnds = new ArrayList<>();
   private final Expiries ttlEnds;
@@ -297,11 +297,11 @@ public final class QueueIndex implements AutoCloseable {
     }
   }
 
-  /** Returns an elapsed time before which {@link #advance} has nothing to do. */
+  /** Returns a cluster time before which {@link #advance} has nothing to do. */
   public long nextTimer(Moment now) {
     long elapsed = Math.min(delayEnds.nextTime(), ttlEnds.nextTime());
     long wall = Math.min(dueTimes.nextTime(), expiryTimes.nextTime());
-    return Math.min(elapsed, now.toElapsed(wall));
+    return Math.min(elapsed, now.toClusterTime(wall));
   }
 
   /** Returns whether some ready records may have expired without being noticed yet. */

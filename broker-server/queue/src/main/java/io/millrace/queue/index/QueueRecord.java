@@ -133,7 +133,7 @@ public record QueueRecord(
     return time(QueueHeaders.DELIVER_AT, hasDelay() ? NEVER : 0);
   }
 
-  /** Returns the elapsed time at which the record's delay ends, or {@link Expiries#NEVER}. */
+  /** Returns the cluster time at which the record's delay ends, or {@link Expiries#NEVER}. */
   public long delayEnd() {
     return endOf(time(QueueHeaders.DELAY, NEVER));
   }
@@ -144,7 +144,7 @@ public record QueueRecord(
   }
 
   /**
-   * Returns the elapsed time at which the record's own TTL ends, or {@link Expiries#NEVER}. The TTL
+   * Returns the cluster time at which the record's own TTL ends, or {@link Expiries#NEVER}. The TTL
    * counts from the append or from the restore of the queue, whichever is later.
    */
   long ttlEnd(long restoredMillis) {
@@ -153,7 +153,7 @@ public record QueueRecord(
   }
 
   /**
-   * Returns the elapsed time since which a due record has been due. A queue's TTL counts from
+   * Returns the cluster time since which a due record has been due. A queue's TTL counts from
    * there.
    *
    * <p>After a forward step, the wall clock says that the due time is long past, and the record
@@ -167,11 +167,11 @@ public record QueueRecord(
     long due =
         hasDelay()
             ? delayEnd()
-            : Math.max(now.toElapsed(deliverAt()), logTime + deliverAt() - view.timestamp());
+            : Math.max(now.toClusterTime(deliverAt()), logTime + deliverAt() - view.timestamp());
     return Math.max(endOf(0), Math.min(due, now.elapsed()));
   }
 
-  /** Returns an elapsed time by which a duration since the append has certainly passed. */
+  /** Returns a cluster time by which a duration since the append has certainly passed. */
   private long endOf(long millis) {
     long appended = logTime + LOG_TIME_RESOLUTION_MILLIS;
     return appended + Math.min(millis, NEVER - appended);

@@ -313,7 +313,7 @@ class QueueEngineTest {
         job.dead = random.nextBoolean();
         job.attempts = job.dead ? job.attempts : 0;
         job.until = 0;
-        job.excused = 0;
+        job.uncounted = 0;
         engine.resolve(job.offset, job.dead);
       }
     }
@@ -614,7 +614,7 @@ class QueueEngineTest {
   }
 
   @Example
-  void expiredLeasesAreExcusedUntilARecordHasRunAlone() {
+  void expiredLeasesAreUncountedUntilARecordHasRunAlone() {
     start(QueueSettings.newBuilder().setMaxAttempts(1));
     append(null, Map.of());
     append(null, Map.of());

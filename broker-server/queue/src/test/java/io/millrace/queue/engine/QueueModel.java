@@ -25,7 +25,7 @@ final class QueueModel {
 
     long lease;
     int attempts;
-    int excused;
+    int uncounted;
     boolean isolated;
     boolean dead;
     boolean blocking;
@@ -63,7 +63,7 @@ final class QueueModel {
   void runTimers() {
     for (Job job : jobs) {
       if (stateOf(job) == QueueRecordState.RECORD_IN_FLIGHT && job.until <= now) {
-        job.excused += job.isolated ? 0 : 1;
+        job.uncounted += job.isolated ? 0 : 1;
         endLease(job, 0, job.isolated && job.attempts >= settings.getMaxAttempts());
       }
       QueueRecordState state = stateOf(job);
@@ -79,7 +79,7 @@ final class QueueModel {
     switch (action) {
       case SETTLE_ACK -> job.finished = Disposition.ACKED;
       case SETTLE_RETRY ->
-          endLease(job, millis, job.attempts - job.excused >= settings.getMaxAttempts());
+          endLease(job, millis, job.attempts - job.uncounted >= settings.getMaxAttempts());
       case SETTLE_REJECT -> endLease(job, 0, true);
       case SETTLE_EXTEND -> job.until = now + millis;
       case SETTLE_ISOLATE -> {

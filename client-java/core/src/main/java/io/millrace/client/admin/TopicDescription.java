@@ -87,9 +87,9 @@ public record TopicDescription(
   /**
    * One replica of a partition.
    *
-   * @param idx distinguishes the replica from earlier ones on the same broker
+   * @param generation distinguishes the replica from earlier ones on the same broker
    * @param incarnation identifies the broker's data directory
    * @param started false if the replica is assigned but has never started
    */
-  public record Replica(int broker, int idx, String incarnation, boolean started) {}
+  public record Replica(int broker, int generation, String incarnation, boolean started) {}
 }

@@ -384,7 +384,7 @@ class BackupIT {
   void holdEndsByItselfAndItsCutIsThenRejected() {
     create(TopicSpec.builder(topic));
     send("a");
-    ask(BackupRequest.Step.HOLD).join();
+    ask(BackupRequest.Step.PAUSE).join();
 
     send("b");
 

@@ -229,7 +229,7 @@ class MembershipIT {
   /** Moves a replica away and back. */
   @Test
   @Tag("faults")
-  void returningReplicaGetsANewIdx() throws Exception {
+  void returningReplicaGetsANewGeneration() throws Exception {
     try (ClusterFixture cluster = start(3)) {
       create(cluster, "single", 1, 1);
       int at = partition(cluster, "single", 0).voters().get(0).broker();
@@ -237,7 +237,7 @@ class MembershipIT {
       awaitSettled(cluster, "single", 0, at % 3 + 1);
       retarget(cluster, "single", 0, at);
       awaitSettled(cluster, "single", 0, at);
-      assertThat(partition(cluster, "single", 0).onBroker(at).idx()).isEqualTo(2);
+      assertThat(partition(cluster, "single", 0).onBroker(at).generation()).isEqualTo(2);
     }
   }
 

@@ -186,7 +186,7 @@ class RecoveryIT {
   private static void recoverPartition(ClusterFixture cluster, Admin admin) throws Exception {
     get(ClusterOperations.of(admin).recoverGroup(1, of("orders", cluster.clusterId(), 2, 3)));
     Awaitility.await().until(() -> partition(cluster, 1, "orders").soleSurvivor() == null);
-    assertThat(partition(cluster, 1, "orders").onBroker(2).idx()).isPositive();
+    assertThat(partition(cluster, 1, "orders").onBroker(2).generation()).isPositive();
   }
 
   @Test

@@ -208,7 +208,8 @@ final class FormerLeaderRows {
       case PARTITION_DIGESTS ->
           List.of(local("group: $raft from_index: 1 next_index: 2 entries_each: 1", OWN_STATE));
       case PARTITION_SALVAGE -> List.of(local("group: $raft", OWN_STATE));
-      case BACKUP -> List.of(omits("step: HOLD", "metadata {"), omits("step: TRIAL", "replicas {"));
+      case BACKUP ->
+          List.of(omits("step: PAUSE", "metadata {"), omits("step: TRIAL", "replicas {"));
       case RESTORE -> List.of(needsPeers("step: END"));
 
       case RAFT -> List.of(local("", "Raft checks the term of each message in the frame"));

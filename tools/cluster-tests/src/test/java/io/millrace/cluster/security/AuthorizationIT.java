@@ -87,7 +87,7 @@ class AuthorizationIT {
       RECOVER_GROUP | ADMIN CLUSTER | topic: 'missing'
       PARTITION_DIGESTS | ADMIN CLUSTER | group: 'meta' from_index: 1 next_index: 2 entries_each: 1
       PARTITION_SALVAGE | ADMIN CLUSTER | group: 'meta'
-      BACKUP | ADMIN CLUSTER | step: HOLD
+      BACKUP | ADMIN CLUSTER | step: PAUSE
       RESTORE | ADMIN CLUSTER | step: END
       USER_ALTER | ADMIN CLUSTER | change { user: 'added' create {} }
       """;

@@ -205,7 +205,7 @@ public final class BackupCommand extends ClientCommand {
     fields.put("snapshot", number);
     fields.put("topics", ClusterCut.topicNames(cut).size());
     fields.put("missedRecords", previous == null ? 0 : reportMissed(previous, cut));
-    fields.put("pauseMillis", cuts.longestHoldMillis());
+    fields.put("pauseMillis", cuts.longestPauseMillis());
     fields.put("verifiedBytes", verified.bytes());
     transfer.report(fields);
   }

@@ -30,7 +30,7 @@ import java.util.stream.IntStream;
  */
 final class ClusterCut {
 
-  /** A hold lasts two seconds at most, so a slower broker is of no use. */
+  /** A pause lasts two seconds at most, so a slower broker is of no use. */
   private static final Duration STEP_TIMEOUT = Duration.ofSeconds(5);
 
   private static final long RETRY_MILLIS = 300;
@@ -41,7 +41,7 @@ final class ClusterCut {
   private final Set<Integer> responding = new TreeSet<>();
   private final List<String> problems = new ArrayList<>();
   private final boolean partial;
-  private long longestHoldMillis;
+  private long longestPauseMillis;
 
   /** Whether the wait for missing leaders is over, so that a cut may lack partitions. */
   private boolean acceptsGaps;
@@ -63,7 +63,7 @@ final class ClusterCut {
       problems.clear();
       responding.addAll(brokers.reachable());
       if (isComplete(attempt(Step.TRIAL))) {
-        Cut cut = attempt(Step.HOLD);
+        Cut cut = attempt(Step.PAUSE);
         if (isComplete(cut)) {
           return cut;
         }
@@ -80,8 +80,8 @@ final class ClusterCut {
   }
 
   /** Returns the longest time for which a broker has held its new entries. */
-  long longestHoldMillis() {
-    return longestHoldMillis;
+  long longestPauseMillis() {
+    return longestPauseMillis;
   }
 
   private Cut attempt(Step first) throws IOException, InterruptedException {
@@ -95,8 +95,8 @@ final class ClusterCut {
         Cut part = download(broker, request.setStep(Step.READ_CUT));
         cut.mergeFrom(part);
         seenIndex = Math.max(seenIndex, part.getSeenMetadataIndex());
-        longestHoldMillis =
-            Math.max(longestHoldMillis, first == Step.HOLD ? part.getHeldMillis() : 0);
+        longestPauseMillis =
+            Math.max(longestPauseMillis, first == Step.PAUSE ? part.getPausedMillis() : 0);
       } catch (MillraceException e) {
         leaveOut(broker, e);
       }

@@ -142,7 +142,7 @@ class ClusterHealthTest {
     assertThat(view().problems()).singleElement().asString().contains("3: has not registered");
 
     metadata.getBrokersBuilder(2).setIncarnation("second");
-    assignment.getReplicasBuilder(2).setIdx(1);
+    assignment.getReplicasBuilder(2).setGeneration(1);
     assertThat(view().problems()).containsExactly("orders/0: membership change in progress");
 
     replica(1).setMembers(2, "b3:0:1");

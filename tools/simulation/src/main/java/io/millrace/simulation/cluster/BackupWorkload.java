@@ -63,7 +63,7 @@ final class BackupWorkload {
                   return !client.tryQuietly(
                       () -> client.call(broker, ApiKind.BACKUP, request.setStep(step)));
                 });
-    askAll.accept(BackupRequest.Step.HOLD);
+    askAll.accept(BackupRequest.Step.PAUSE);
     double began = run.history.seconds();
     askAll.accept(BackupRequest.Step.CAPTURE);
     double ended = run.history.seconds();

@@ -45,7 +45,7 @@ final class LogInvariants {
       run.checker.check(
           ahead <= MAX_LEAD_SECONDS || !run.faults.isTimeKnowable(),
           Violation.INVARIANT,
-          "a log time is %.3f s ahead of the elapsed time",
+          "a log time is %.3f s ahead of the cluster time",
           ahead);
     } else if (type == ControlType.BARRIER.code()) {
       partitionCount = barrierOf(entry).getPartitionCount();

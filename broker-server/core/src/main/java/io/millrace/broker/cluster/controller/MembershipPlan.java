@@ -156,8 +156,8 @@ final class MembershipPlan {
   }
 
   private static boolean isUnknown(PartitionEntry target, RaftMember member) {
-    return target.replica(member.broker(), member.idx()) == null
-        && !target.isRetired(member.broker(), member.idx());
+    return target.replica(member.broker(), member.generation()) == null
+        && !target.isRetired(member.broker(), member.generation());
   }
 
   private static Optional<Step> learnerStep(LeaderView view, Set<RaftMember> targetVoters) {

@@ -206,18 +206,21 @@ public final class MetadataCommands {
    * Recovers a Raft group from a single replica.
    *
    * @param term highest term that the survivor has seen
-   * @param lastIdx the group's {@link PartitionEntry#lastIdx} when the survivor was chosen
+   * @param lastGeneration the group's {@link PartitionEntry#lastGeneration} when the survivor was
+   *     chosen
    */
   public static MetadataCommand lossAccepted(
-      RaftGroupId key, RaftMember survivor, long term, int lastIdx, String text) {
+      RaftGroupId key, RaftMember survivor, long term, int lastGeneration, String text) {
     return loss(
         key,
         LossAccepted.newBuilder()
             .setText(text)
             .setTerm(term)
-            .setLastIdx(lastIdx)
+            .setLastGeneration(lastGeneration)
             .setSurvivor(
-                ReplicaName.newBuilder().setBroker(survivor.broker()).setIdx(survivor.idx())));
+                ReplicaName.newBuilder()
+                    .setBroker(survivor.broker())
+                    .setGeneration(survivor.generation())));
   }
 
   public static MetadataCommand clearLoss(RaftGroupId key) {

@@ -44,8 +44,10 @@ import org.slf4j.LoggerFactory;
  */
 public final class MetadataRaftGroup implements ReplicaStateMachine {
 
-  /** Stands for the sidecar's state where a module is identified by its field numbers. */
-  public static final int SIDECAR_FIELD = 60;
+  /**
+   * Stands for the second state machine's state where a module is identified by its field numbers.
+   */
+  public static final int SECOND_MACHINE_FIELD = 60;
 
   private static final Logger LOG = LoggerFactory.getLogger(MetadataRaftGroup.class);
 
@@ -62,7 +64,7 @@ public final class MetadataRaftGroup implements ReplicaStateMachine {
   private final Object proposeLock = new Object();
   private volatile @Nullable RaftGroup raft;
   private volatile MetadataState initial = MetadataState.EMPTY;
-  private volatile @Nullable MetadataSidecar sidecar;
+  private volatile @Nullable SecondStateMachine secondMachine;
   private volatile IntConsumer onUnknownField = field -> {};
   // Written by the apply thread, and reset when the replica restarts.
   private volatile MetadataState applied = MetadataState.EMPTY;
@@ -94,7 +96,7 @@ public final class MetadataRaftGroup implements ReplicaStateMachine {
     leader = 0;
     failure = null;
     applied = initial;
-    restoreSidecar(0, ByteString.EMPTY);
+    restoreSecondMachine(0, ByteString.EMPTY);
     notifyListeners();
   }
 
@@ -110,24 +112,26 @@ public final class MetadataRaftGroup implements ReplicaStateMachine {
     state = initial;
   }
 
-  /** Sets the sidecar. Call this before the replica starts. */
-  public void setSidecar(MetadataSidecar sidecar) {
-    this.sidecar = sidecar;
+  /** Sets the second state machine. Call this before the replica starts. */
+  public void setSecondMachine(SecondStateMachine secondMachine) {
+    this.secondMachine = secondMachine;
   }
 
-  /** Stops the replica if the log has state for a sidecar, but its module is missing. */
-  private MetadataSidecar requireSidecar() {
-    MetadataSidecar installed = sidecar;
+  /**
+   * Stops the replica if the log has state for a second state machine, but its module is missing.
+   */
+  private SecondStateMachine requireSecondMachine() {
+    SecondStateMachine installed = secondMachine;
     if (installed == null) {
-      onUnknownField.accept(SIDECAR_FIELD);
-      throw new MetadataParts.UnknownFieldException(SIDECAR_FIELD);
+      onUnknownField.accept(SECOND_MACHINE_FIELD);
+      throw new MetadataParts.UnknownFieldException(SECOND_MACHINE_FIELD);
     }
     return installed;
   }
 
-  private void restoreSidecar(long index, ByteString image) {
-    if (sidecar != null || !image.isEmpty()) {
-      requireSidecar().restore(index, image);
+  private void restoreSecondMachine(long index, ByteString image) {
+    if (secondMachine != null || !image.isEmpty()) {
+      requireSecondMachine().restore(index, image);
     }
   }
 
@@ -225,10 +229,10 @@ public final class MetadataRaftGroup implements ReplicaStateMachine {
   }
 
   /**
-   * Proposes an entry for the {@link MetadataSidecar}, if this broker leads in the given term. The
-   * result has an index only if the sidecar has accepted it.
+   * Proposes an entry for the {@link SecondStateMachine}, if this broker leads in the given term.
+   * The result has an index only if the second state machine has accepted it.
    */
-  public CompletableFuture<ProposalOutcome> proposeToSidecar(MessageLite entry, long term) {
+  public CompletableFuture<ProposalOutcome> proposeToSecondMachine(MessageLite entry, long term) {
     return propose(ControlBatch.encode(ControlType.TRANSACTION, entry), term);
   }
 
@@ -262,7 +266,7 @@ public final class MetadataRaftGroup implements ReplicaStateMachine {
       }
       if (type == ControlType.TRANSACTION) {
         long metadataIndex = index + applied.skipped();
-        return requireSidecar().apply(metadataIndex, record.value())
+        return requireSecondMachine().apply(metadataIndex, record.value())
             ? MetadataResult.newBuilder().setIndex(metadataIndex).build()
             : MetadataResults.error(ErrorCode.REJECTED, "the entry is out of date");
       }
@@ -290,7 +294,8 @@ public final class MetadataRaftGroup implements ReplicaStateMachine {
         !Objects.equals(applied.metadataGroup(), step.state().metadataGroup())
             || !applied.brokersById().equals(step.state().brokersById());
     if (command.hasImportImage() && MetadataResults.isDone(step.result())) {
-      importSidecar(step.state().index(), command.getImportImage().getImage().getSidecar());
+      importSecondMachine(
+          step.state().index(), command.getImportImage().getImage().getSecondMachine());
     }
     applied = step.state();
     publish();
@@ -308,9 +313,9 @@ public final class MetadataRaftGroup implements ReplicaStateMachine {
    * Takes over the transactional ids of a backup, unless this cluster has issued producer ids. It
    * may then have transactional ids of its own.
    */
-  private void importSidecar(long index, ByteString image) {
+  private void importSecondMachine(long index, ByteString image) {
     if (applied.nextProducerId() == MetadataState.FIRST_PRODUCER_ID && !image.isEmpty()) {
-      restoreSidecar(index, image);
+      restoreSecondMachine(index, image);
     }
   }
 
@@ -322,8 +327,8 @@ public final class MetadataRaftGroup implements ReplicaStateMachine {
 
   @Override
   public void applyBatchEnd(long lastIndex) {
-    if (sidecar != null) {
-      sidecar.advance(lastIndex + applied.skipped());
+    if (secondMachine != null) {
+      secondMachine.advance(lastIndex + applied.skipped());
     }
     if (changed) {
       changed = false;
@@ -377,9 +382,10 @@ public final class MetadataRaftGroup implements ReplicaStateMachine {
 
   @Override
   public ByteString copyOfState() {
-    ByteString sidecarImage = sidecar == null ? ByteString.EMPTY : sidecar.checkpoint();
+    ByteString secondMachineImage =
+        secondMachine == null ? ByteString.EMPTY : secondMachine.checkpoint();
     return MetadataImages.toImage(applied).toBuilder()
-        .setSidecar(sidecarImage)
+        .setSecondMachine(secondMachineImage)
         .build()
         .toByteString();
   }
@@ -393,7 +399,7 @@ public final class MetadataRaftGroup implements ReplicaStateMachine {
       throw new IllegalStateException(
           "checkpoint at index " + index + " contains metadata of later index " + last);
     }
-    restoreSidecar(index + restored.skipped(), parsed.getSidecar());
+    restoreSecondMachine(index + restored.skipped(), parsed.getSecondMachine());
     applied = restored;
     publish();
     notifyListeners();

@@ -37,7 +37,7 @@ public record AppendOptions(
   public record Retry(long ageMillis, long createdMillis) {}
 
   /**
-   * Returns the earliest elapsed time at which a previous attempt may have stored the batch.
+   * Returns the earliest cluster time at which a previous attempt may have stored the batch.
    * Returns {@link Long#MAX_VALUE} if no attempt can have stored it.
    */
   long maybeStoredSince(ClusterClock clock) {
@@ -45,6 +45,6 @@ public record AppendOptions(
       return Long.MAX_VALUE;
     }
     Moment now = clock.now();
-    return Math.min(now.toElapsed(retry.createdMillis), now.elapsed() - retry.ageMillis);
+    return Math.min(now.toClusterTime(retry.createdMillis), now.elapsed() - retry.ageMillis);
   }
 }

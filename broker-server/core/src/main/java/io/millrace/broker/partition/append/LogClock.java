@@ -10,7 +10,7 @@ import java.nio.ByteBuffer;
  * Decides when the leader appends TIME and PRODUCER_EXPIRE entries.
  *
  * <p>TIME entries define <em>log time</em>, a clock that is identical on all replicas. It follows
- * the elapsed time of the leader, not its wall clock. It never decreases: no entry is due while the
+ * the cluster time of the leader, not its wall clock. It never decreases: no entry is due while the
  * leader's clock is earlier than the log time.
  *
  * <p>Guarded by the sequencer's state lock.
@@ -38,7 +38,7 @@ public final class LogClock {
     return now - Math.max(applied, proposed) >= INTERVAL_MILLIS;
   }
 
-  /** Returns true once when the log time is found to be ahead of the leader's elapsed time. */
+  /** Returns true once when the log time is found to be ahead of the leader's cluster time. */
   boolean isNewlyAhead(long now) {
     boolean wasAhead = ahead;
     ahead = applied - now > INTERVAL_MILLIS;

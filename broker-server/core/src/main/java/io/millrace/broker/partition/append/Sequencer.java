@@ -316,7 +316,7 @@ public final class Sequencer {
     };
   }
 
-  /** Entries carry the elapsed time, so none is appended before the broker knows it. */
+  /** Entries carry the cluster time, so none is appended before the broker knows it. */
   private Status checkClock() {
     return environment.clock().isSynchronized()
         ? Status.OK
@@ -337,7 +337,7 @@ public final class Sequencer {
 
   /** Implements {@link PartitionMaintenance#expireProducers}. */
   public void expireProducers(long idleMillis, Consumer<Status> done) {
-    long cutoff = environment.clock().elapsedMillis() - idleMillis;
+    long cutoff = environment.clock().clusterMillis() - idleMillis;
     appendControl(logClock.expiryEntry(cutoff), done);
   }
 
@@ -375,7 +375,7 @@ public final class Sequencer {
       return Long.MIN_VALUE;
     }
     long idleMillis = settings.producerIdleMillis(producers.isMemoryScarce());
-    return environment.clock().elapsedMillis() - idleMillis;
+    return environment.clock().clusterMillis() - idleMillis;
   }
 
   /**
@@ -389,7 +389,7 @@ public final class Sequencer {
   }
 
   private void addControlEntries(List<Proposal> proposals) {
-    long now = environment.clock().elapsedMillis();
+    long now = environment.clock().clusterMillis();
     if (logClock.isNewlyAhead(now)) {
       LOG.warn(
           "The log time of {} is {} ms ahead of the cluster, because the log was written under"

@@ -78,7 +78,7 @@ public interface PartitionTransactions extends PartitionExtension {
   }
 
   /** Explains which transaction keeps readers at this offset, or returns an empty string. */
-  default String describeHold(long offset) {
+  default String describeBlocker(long offset) {
     return "";
   }
 }

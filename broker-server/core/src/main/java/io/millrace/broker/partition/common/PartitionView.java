@@ -3,7 +3,7 @@ package io.millrace.broker.partition.common;
 import io.millrace.broker.common.Failure;
 import io.millrace.broker.common.Status;
 import io.millrace.broker.log.PartitionLog;
-import io.millrace.broker.partition.growth.BarrierHolds;
+import io.millrace.broker.partition.growth.BarrierGates;
 import io.millrace.broker.raft.RaftGroup;
 import java.util.concurrent.CompletableFuture;
 
@@ -16,7 +16,7 @@ public interface PartitionView {
 
   PartitionTransactions transactions();
 
-  BarrierHolds holds();
+  BarrierGates barrierGates();
 
   /** Returns the first readable offset. */
   long logStartOffset();

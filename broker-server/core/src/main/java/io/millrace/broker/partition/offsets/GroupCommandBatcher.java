@@ -116,7 +116,7 @@ final class GroupCommandBatcher {
 
   /** Returns the time until the next entry. Requires the lock. */
   private long delayMillis() {
-    long since = environment.clock().elapsedMillis() - lastSentMillis;
+    long since = environment.clock().clusterMillis() - lastSentMillis;
     return Math.max(0, INTERVAL_MILLIS - since);
   }
 
@@ -124,7 +124,7 @@ final class GroupCommandBatcher {
     List<Waiting> batch = new ArrayList<>();
     List<Waiting> throttled = new ArrayList<>();
     synchronized (waiting) {
-      lastSentMillis = environment.clock().elapsedMillis();
+      lastSentMillis = environment.clock().clusterMillis();
       int bytes = 0;
       Map<String, Integer> rangesByGroup = new HashMap<>();
       while (!waiting.isEmpty() && batch.size() < MAX_COMMANDS) {

@@ -319,7 +319,7 @@ public final class GroupOffsetManager {
 
   /** Returns what the log time would be if a TIME entry were appended now. */
   private long now() {
-    return Math.max(partition.logTime(), environment.clock().elapsedMillis());
+    return Math.max(partition.logTime(), environment.clock().clusterMillis());
   }
 
   /** Records that the claim's holder has been sent all records below {@code offset}. */
@@ -360,7 +360,7 @@ public final class GroupOffsetManager {
       if (fences && outcomes.get(i).accepted()) {
         claimEnded = true;
         // The group's offsets may be reset between claims.
-        partition.holds().reset(command.getGroup());
+        partition.barrierGates().reset(command.getGroup());
       }
     }
     return claimEnded;

@@ -86,7 +86,7 @@ public record PartitionReader(PartitionView partition, GroupOffsetManager groups
     if (!request.uncommitted) {
       end = Math.min(end, partition.lastStableOffset());
     }
-    return partition.holds().fetchLimit(request.group, end);
+    return partition.barrierGates().fetchLimit(request.group, end);
   }
 
   /** Notes for a group's diagnostics that its member was sent all records below an offset. */

@@ -8,7 +8,7 @@ import org.jspecify.annotations.Nullable;
 
 /**
  * The persistent state of a replica apart from its log: Raft's {@code currentTerm} and {@code
- * votedFor} (Raft figure 2), plus any known storage faults. A read-only view of a journal record.
+ * votedFor} (Raft figure 2), plus any known storage faults. A read-only view of a stored record.
  */
 public record HardState(GroupRecord record) {
 

@@ -10,7 +10,7 @@ import java.util.ArrayList;
 import java.util.List;
 
 /**
- * One of the two copies of the hard state journal.
+ * One of the two copies of the hard state file.
  *
  * <pre>
  * offset size

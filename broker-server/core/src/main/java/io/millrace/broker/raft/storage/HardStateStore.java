@@ -37,7 +37,7 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Persists the {@link HardState} of all replicas of a broker in an append-only journal with two
+ * Persists the {@link HardState} of all replicas of a broker in an append-only file with two
  * identical copies, {@code votes.a} and {@code votes.b}.
  *
  * <p>Threading: thread-safe. One writer thread commits queued updates together, so simultaneous
@@ -515,8 +515,8 @@ public final class HardStateStore implements AutoCloseable {
   }
 
   /**
-   * Compacts the journal to one record per group. Both new files are fsynced before either is
-   * renamed, so a full disk changes nothing and a complete copy always exists.
+   * Compacts the file to one record per group. Both new files are fsynced before either is renamed,
+   * so a full disk changes nothing and a complete copy always exists.
    */
   private void rewrite(Map<String, GroupRecord> all, boolean bFirst) throws IOException {
     List<GroupRecord> records = new ArrayList<>();

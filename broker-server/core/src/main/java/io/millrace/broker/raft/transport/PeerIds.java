@@ -5,7 +5,7 @@ import com.alipay.sofa.jraft.util.Endpoint;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Symbolic JRaft peer ids of the form {@code b<brokerId>:0:<idx>}.
+ * Symbolic JRaft peer ids of the form {@code b<brokerId>:0:<generation>}.
  *
  * <p>JRaft persists peer ids in configuration entries and votes. Keeping addresses out of them lets
  * a broker move to another host or port.
@@ -16,20 +16,20 @@ public final class PeerIds {
 
   private PeerIds() {}
 
-  public static PeerId of(int brokerId, int idx) {
-    return new PeerId(PREFIX + Integer.toString(brokerId), 0, idx);
+  public static PeerId of(int brokerId, int generation) {
+    return new PeerId(PREFIX + Integer.toString(brokerId), 0, generation);
   }
 
   /** Returns a replica's id in the form in which configurations store it. */
-  public static String nameOf(int brokerId, int idx) {
-    return of(brokerId, idx).toString();
+  public static String nameOf(int brokerId, int generation) {
+    return of(brokerId, generation).toString();
   }
 
   public static PeerId parse(String text) {
     PeerId peer = new PeerId();
     if (!peer.parse(text)) {
       throw new IllegalArgumentException(
-          "'" + text + "' is not a peer id; expected b<broker>:0:<idx>");
+          "'" + text + "' is not a peer id; expected b<broker>:0:<generation>");
     }
     brokerOf(peer.getEndpoint());
     return peer;

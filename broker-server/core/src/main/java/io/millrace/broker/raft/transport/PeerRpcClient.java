@@ -153,7 +153,7 @@ final class PeerRpcClient implements RpcClient {
     }
     group
         .transport()
-        .outbox(brokerId, lane)
+        .sendQueue(brokerId, lane)
         .send(
             (Message) request,
             lane == Lane.ENTRIES && group.requiresFsync().getAsBoolean(),
@@ -205,7 +205,7 @@ final class PeerRpcClient implements RpcClient {
       if (response instanceof AppendEntriesResponse answer) {
         ForgottenReplicators.resumeIfStalled(
             replicators, follower, () -> Probe.mark(Mark.STALLED_REPLICATOR));
-        group.quietFollowers().responded(replicators, follower, heartbeat, answer);
+        group.quiescentFollowers().responded(replicators, follower, heartbeat, answer);
       } else {
         ForgottenReplicators.rememberInstallSnapshot(replicators, follower);
       }

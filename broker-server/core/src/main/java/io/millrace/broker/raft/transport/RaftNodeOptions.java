@@ -46,7 +46,7 @@ public final class RaftNodeOptions extends DynamicTimeouts {
   public record Group(
       PeerNetwork network,
       RaftTransport transport,
-      QuietFollowers quietFollowers,
+      QuiescentFollowers quiescentFollowers,
       Supplier<Configuration> members,
       Consumer<ReplicatorGroup> replicators,
       FlowControl flowControl,

@@ -23,7 +23,8 @@ import java.util.stream.Stream;
 
 /**
  * The part of the Raft transport that all groups of a broker share. It routes inbound messages to
- * each group's {@link RaftGroupInbox} and keeps one {@link Outbox} per peer and {@link Lane}.
+ * each group's {@link RaftGroupInbox} and keeps one {@link PeerSendQueue} per peer and {@link
+ * Lane}.
  *
  * <p>Thread-safe. {@link #handle} runs on event loops and never blocks.
  */
@@ -35,9 +36,9 @@ public final class RaftTransport implements AutoCloseable {
     void respond(ByteBuf payload, boolean last);
   }
 
-  /** Connects an outbox to a broker. */
+  /** Connects a send queue to a broker. */
   public interface Links {
-    Outbox.Link to(int brokerId, PeerChannel channel);
+    PeerSendQueue.Link to(int brokerId, PeerChannel channel);
   }
 
   /** How long a heartbeat, or a response on the control connection, waits for others. */
@@ -58,7 +59,7 @@ public final class RaftTransport implements AutoCloseable {
   private final Executor flushPool = RaftPools.newPool(MAX_THREADS);
 
   private final Map<String, RaftGroupInbox> inboxes = new ConcurrentHashMap<>();
-  private final Map<Integer, List<Outbox>> outboxes = new ConcurrentHashMap<>();
+  private final Map<Integer, List<PeerSendQueue>> sendQueues = new ConcurrentHashMap<>();
   private final LongAdder parsed = new LongAdder();
 
   public RaftTransport(PeerNetwork network) {
@@ -93,13 +94,13 @@ public final class RaftTransport implements AutoCloseable {
     this.controlPool = RaftPools.newDedicatedPool("raft-in-" + brokerId, MAX_THREADS);
   }
 
-  Outbox outbox(int brokerId, Lane lane) {
-    return outboxes.computeIfAbsent(brokerId, this::newOutboxes).get(lane.ordinal());
+  PeerSendQueue sendQueue(int brokerId, Lane lane) {
+    return sendQueues.computeIfAbsent(brokerId, this::newSendQueues).get(lane.ordinal());
   }
 
-  private List<Outbox> newOutboxes(int brokerId) {
+  private List<PeerSendQueue> newSendQueues(int brokerId) {
     return Stream.of(Lane.values())
-        .map(lane -> new Outbox(lane, links.to(brokerId, lane.channel()), flusherOf(lane)))
+        .map(lane -> new PeerSendQueue(lane, links.to(brokerId, lane.channel()), flusherOf(lane)))
         .toList();
   }
 
@@ -187,6 +188,6 @@ public final class RaftTransport implements AutoCloseable {
   /** Sends what is queued, such as resignations. The Raft groups must have stopped already. */
   @Override
   public void close() {
-    outboxes.values().forEach(lanes -> lanes.forEach(Outbox::flush));
+    sendQueues.values().forEach(lanes -> lanes.forEach(PeerSendQueue::flush));
   }
 }

@@ -140,7 +140,7 @@ public final class CompactionManager implements AutoCloseable {
     long maxAge = log.config().segmentMillis();
     if (maxAge > 0
         && active.nextOffset() > active.baseOffset()
-        && clock.elapsedMillis() - active.firstLogTime() >= maxAge) {
+        && clock.clusterMillis() - active.firstLogTime() >= maxAge) {
       partition.maintenance().appendNoOp();
     }
   }
@@ -156,7 +156,7 @@ public final class CompactionManager implements AutoCloseable {
             || (maxBytes > 0 && log.prefix().recordBytes() > maxBytes - maxBytes / 4);
     CompactedInfo file = log.compacted().info();
     CompactionPolicy policy =
-        new CompactionPolicy(settings, clock.elapsedMillis(), topic.restoredMillis());
+        new CompactionPolicy(settings, clock.clusterMillis(), topic.restoredMillis());
     long endOffset =
         policy.endOffset(file, log.segments(), partition.lastStableOffset(), lowOnSpace);
     CleanPoint next =

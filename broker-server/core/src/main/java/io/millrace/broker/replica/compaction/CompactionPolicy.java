@@ -14,8 +14,8 @@ import java.util.List;
  * compacted file (a dirty ratio of 0.5). Each produced byte thus causes at most two rewritten
  * bytes, as long as the keys fit in one pass.
  *
- * @param nowMillis the elapsed time
- * @param restoredMillis the elapsed time from which the age of older records counts, or 0
+ * @param nowMillis the cluster time
+ * @param restoredMillis the cluster time from which the age of older records counts, or 0
  */
 record CompactionPolicy(TopicSettings settings, long nowMillis, long restoredMillis) {
 

@@ -182,7 +182,7 @@ public final class LocalPartitions implements LocalReplicas, PartitionLookup {
   }
 
   private void createDirectory(ReplicaId id) throws IOException {
-    if (id.idx() > 0) {
+    if (id.generation() > 0) {
       // Persist this first. Otherwise the empty directory would look like an initial voter's.
       hardState.saveHealth(
           id.raftGroupName(),
@@ -273,7 +273,7 @@ public final class LocalPartitions implements LocalReplicas, PartitionLookup {
         directories.of(id),
         new LogIdentity(clusterId, id.topicId(), id.partition()),
         config,
-        PeerIds.of(brokerId, id.idx()),
+        PeerIds.of(brokerId, id.generation()),
         voters.stream().map(voter -> PeerIds.of(voter, 0)).toList(),
         voters.isEmpty() ? 0 : voters.get(0));
   }
@@ -356,7 +356,7 @@ public final class LocalPartitions implements LocalReplicas, PartitionLookup {
 
   @Override
   public boolean adoptRestored(ReplicaId id) throws IOException {
-    return id.idx() == 0 && directories.adoptRestored(id, hardState);
+    return id.generation() == 0 && directories.adoptRestored(id, hardState);
   }
 
   @Override

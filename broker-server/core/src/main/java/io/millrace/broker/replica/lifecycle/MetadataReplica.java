@@ -22,14 +22,14 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * This broker's replica of the metadata group. An initial voter has idx 0 (see {@code
- * ReplicaEntry}). A broker that joins later, or whose replica was replaced, receives a higher idx
- * when it registers and then copies the log from the leader. The idx is stored in {@code
- * raft/meta-replica}.
+ * This broker's replica of the metadata group. An initial voter has generation 0 (see {@code
+ * ReplicaEntry}). A broker that joins later, or whose replica was replaced, receives a higher
+ * generation when it registers and then copies the log from the leader. The generation is stored in
+ * {@code raft/meta-replica}.
  *
  * <p>Durability: the replica is marked as joining before its old files are quarantined, and the new
- * idx is stored last. After a crash in between, the peers trigger the replacement again. The term
- * and vote are always kept.
+ * generation is stored last. After a crash in between, the peers trigger the replacement again. The
+ * term and vote are always kept.
  *
  * <p>Threading: thread-safe. Replacements run on the executor.
  */
@@ -37,7 +37,7 @@ public final class MetadataReplica {
 
   private static final Logger LOG = LoggerFactory.getLogger(MetadataReplica.class);
 
-  private static final String IDX = "idx";
+  private static final String GENERATION_KEY = "idx";
 
   private static final long SEGMENT_BYTES = 16L << 20;
 
@@ -46,7 +46,7 @@ public final class MetadataReplica {
   private final MetadataRaftGroup metadataGroup;
   private final Executor executor;
   private final MirroredProperties file;
-  private volatile int idx; // -1 until assigned. Written under this.
+  private volatile int generation; // -1 until assigned. Written under this.
   private volatile boolean creationFailed;
 
   public MetadataReplica(
@@ -61,37 +61,40 @@ public final class MetadataReplica {
     this.metadataGroup = metadataGroup;
     this.executor = executor;
     file = new MirroredProperties(disk, directory.raft().resolve(DataLayout.METADATA_MEMBERSHIP));
-    idx =
+    generation =
         file.exists()
-            ? Integer.parseInt(directory.read(file).get(IDX))
+            ? Integer.parseInt(directory.read(file).get(GENERATION_KEY))
             : directory.joins() ? -1 : 0;
   }
 
   /** Returns whether this data directory has yet to be admitted to the cluster. */
   public boolean isJoining() {
-    return idx < 0;
+    return generation < 0;
   }
 
-  /** Returns whether the given idx supersedes the local one, or one that could not be created. */
-  public boolean isReplacedBy(int laterIdx) {
-    return (idx >= 0 || creationFailed) && laterIdx > idx;
+  /**
+   * Returns whether the given generation supersedes the local one, or one that could not be
+   * created.
+   */
+  public boolean isReplacedBy(int laterGeneration) {
+    return (generation >= 0 || creationFailed) && laterGeneration > generation;
   }
 
   /** Starts as an initial voter instead of joining; see {@link FirstStart}. Writes to the disk. */
   public synchronized void found(List<Integer> voters) {
     directory.found(voters);
-    idx = 0;
+    generation = 0;
     start();
   }
 
-  /** Starts the replica if its idx has been assigned. */
+  /** Starts the replica if its generation has been assigned. */
   public synchronized void start() {
-    if (idx >= 0) {
-      replicas.start(spec(idx), this::resetStateMachine);
+    if (generation >= 0) {
+      replicas.start(spec(generation), this::resetStateMachine);
     }
   }
 
-  private ReplicaSpec spec(int replicaIdx) {
+  private ReplicaSpec spec(int replicaGeneration) {
     String clusterId = directory.identity().clusterId();
     return new ReplicaSpec(
         RaftGroupId.METADATA_NAME,
@@ -100,7 +103,7 @@ public final class MetadataReplica {
         DataLayout.metadataLog(directory.path()),
         new LogIdentity(clusterId, RaftGroupId.METADATA.topicId(), 0),
         new LogConfig(FsyncPolicy.ALWAYS, 0, SEGMENT_BYTES),
-        PeerIds.of(directory.identity().id(), replicaIdx),
+        PeerIds.of(directory.identity().id(), replicaGeneration),
         directory.bootstrapVoters().stream().map(voter -> PeerIds.of(voter, 0)).toList(),
         0);
   }
@@ -112,29 +115,30 @@ public final class MetadataReplica {
     return metadataGroup;
   }
 
-  /** Adopts the idx that the metadata leader assigned at registration. */
-  public void registered(int givenIdx) {
-    if (givenIdx > 0) {
-      executor.execute(() -> become(givenIdx));
+  /** Adopts the generation that the metadata leader assigned at registration. */
+  public void registered(int givenGeneration) {
+    if (givenGeneration > 0) {
+      executor.execute(() -> become(givenGeneration));
     }
   }
 
-  private synchronized void become(int givenIdx) {
-    if (givenIdx <= idx) {
+  private synchronized void become(int givenGeneration) {
+    if (givenGeneration <= generation) {
       return;
     }
-    ReplicaSpec next = spec(givenIdx);
+    ReplicaSpec next = spec(givenGeneration);
     try {
-      if (idx >= 0) {
+      if (generation >= 0) {
         LOG.warn("The local metadata replica was replaced; quarantining its files");
         replicas.stop(RaftGroupId.METADATA_NAME);
       }
       replicas.resetToJoining(next, this::resetStateMachine);
-      file.write(Map.of(IDX, Integer.toString(givenIdx)));
-      idx = givenIdx;
+      file.write(Map.of(GENERATION_KEY, Integer.toString(givenGeneration)));
+      generation = givenGeneration;
       start();
     } catch (IOException | RuntimeException e) {
-      creationFailed = true; // The peers keep announcing the new idx, which triggers a retry.
+      creationFailed =
+          true; // The peers keep announcing the new generation, which triggers a retry.
       LOG.error("Failed to create the metadata replica", e);
     }
   }

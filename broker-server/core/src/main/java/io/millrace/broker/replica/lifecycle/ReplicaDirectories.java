@@ -29,7 +29,7 @@ import org.slf4j.LoggerFactory;
  * <pre>
  * topics/UUID-PARTITION/            a replica
  * topics/aside-UUID-PARTITION.N/    quarantined
- * topics/gone-UUID-PARTITION.IDX/   being deleted
+ * topics/gone-UUID-PARTITION.GENERATION_KEY/   being deleted
  * </pre>
  *
  * <p>{@code replica.id} is written last and marks a directory as complete. Every change is durable
@@ -70,13 +70,15 @@ public final class ReplicaDirectories {
       } else if (name.matches()) {
         all.add(
             new ReplicaId(
-                UUID.fromString(name.group(1)), Integer.parseInt(name.group(2)), idxOf(directory)));
+                UUID.fromString(name.group(1)),
+                Integer.parseInt(name.group(2)),
+                generationOf(directory)));
       }
     }
     return all;
   }
 
-  private int idxOf(Path directory) throws IOException {
+  private int generationOf(Path directory) throws IOException {
     return Integer.parseInt(idFile(directory).load().values().getOrDefault("idx", "0"));
   }
 
@@ -170,7 +172,8 @@ public final class ReplicaDirectories {
   }
 
   private Path deletedPath(ReplicaId id) {
-    return topics.resolve(DELETED_PREFIX + id.topicId() + "-" + id.partition() + "." + id.idx());
+    return topics.resolve(
+        DELETED_PREFIX + id.topicId() + "-" + id.partition() + "." + id.generation());
   }
 
   private static String quarantinePrefix(ReplicaId id) {
@@ -183,7 +186,7 @@ public final class ReplicaDirectories {
     values.put("incarnation", incarnation.toString());
     values.put("topic", id.topicId().toString());
     values.put("partition", Integer.toString(id.partition()));
-    values.put("idx", Integer.toString(id.idx()));
+    values.put("idx", Integer.toString(id.generation()));
     return values;
   }
 

@@ -133,7 +133,7 @@ public final class ReplicaManager implements AutoCloseable {
             hardState,
             RateThrottler.ofSystem(Math.max(1, settings.scrubBytesPerSecond())),
             settings.scrubIntervalMillis(),
-            context.network().clock()::elapsedMillis);
+            context.network().clock()::clusterMillis);
     scrubLoop = new ControlLoop(context.executors(), "scrub", this::scrub);
     if (settings.scrubBytesPerSecond() > 0) {
       scrubLoop.start();

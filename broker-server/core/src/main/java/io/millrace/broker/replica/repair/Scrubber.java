@@ -51,7 +51,7 @@ public final class Scrubber {
   private final HardStateStore hardState;
   private final RateThrottler throttler;
   private final long intervalMillis;
-  private final LongSupplier elapsedMillis;
+  private final LongSupplier clusterMillis;
   private final LongAdder checkedBytes = new LongAdder();
   private final LongAdder corruptSegments = new LongAdder();
   private volatile boolean stopped;
@@ -61,12 +61,12 @@ public final class Scrubber {
       HardStateStore hardState,
       RateThrottler throttler,
       long intervalMillis,
-      LongSupplier elapsedMillis) {
+      LongSupplier clusterMillis) {
     this.disk = disk;
     this.hardState = hardState;
     this.throttler = throttler;
     this.intervalMillis = intervalMillis;
-    this.elapsedMillis = elapsedMillis;
+    this.clusterMillis = clusterMillis;
   }
 
   /** Scrubs the logs that are due, least recently scrubbed first. Blocks until done or stopped. */
@@ -94,7 +94,7 @@ public final class Scrubber {
 
   private void scrubIfDue(Target target, HardState state) throws IOException {
     String raftGroup = target.spec().groupId();
-    long now = elapsedMillis.getAsLong();
+    long now = clusterMillis.getAsLong();
     if (state.lastScrubMillis() == 0) {
       hardState.saveScrubProgress(raftGroup, 0, now); // Start the first interval of a new replica.
       return;
@@ -120,7 +120,7 @@ public final class Scrubber {
       hardState.saveScrubProgress(raftGroup, firstIndex, state.lastScrubMillis());
     }
     if (verifyCompacted(target)) {
-      hardState.saveScrubProgress(raftGroup, 0, elapsedMillis.getAsLong());
+      hardState.saveScrubProgress(raftGroup, 0, clusterMillis.getAsLong());
     }
   }
 

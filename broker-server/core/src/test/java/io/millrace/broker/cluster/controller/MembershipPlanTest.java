@@ -23,29 +23,29 @@ import org.junit.jupiter.api.Test;
 
 class MembershipPlanTest {
 
-  private static RaftMember m(int broker, int idx) {
-    return new RaftMember(broker, idx);
+  private static RaftMember m(int broker, int generation) {
+    return new RaftMember(broker, generation);
   }
 
-  private static ReplicaEntry r(int broker, int idx, Role place) {
-    return new ReplicaEntry(broker, FakeCluster.incarnation(broker), idx, true, place);
+  private static ReplicaEntry r(int broker, int generation, Role place) {
+    return new ReplicaEntry(broker, FakeCluster.incarnation(broker), generation, true, place);
   }
 
-  private static ReplicaEntry voter(int broker, int idx) {
-    return r(broker, idx, Role.VOTER);
+  private static ReplicaEntry voter(int broker, int generation) {
+    return r(broker, generation, Role.VOTER);
   }
 
-  private static ReplicaEntry leaving(int broker, int idx) {
-    return r(broker, idx, Role.LEAVING);
+  private static ReplicaEntry leaving(int broker, int generation) {
+    return r(broker, generation, Role.LEAVING);
   }
 
-  private static ReplicaEntry learner(int broker, int idx) {
-    return r(broker, idx, Role.LEARNER);
+  private static ReplicaEntry learner(int broker, int generation) {
+    return r(broker, generation, Role.LEARNER);
   }
 
-  private static PartitionEntry target(int lastIdx, ReplicaEntry... replicas) {
+  private static PartitionEntry target(int lastGeneration, ReplicaEntry... replicas) {
     return new PartitionEntry(
-        List.of(replicas), List.of(1, 2, 3), lastIdx, 1, List.of(), List.of(), null);
+        List.of(replicas), List.of(1, 2, 3), lastGeneration, 1, List.of(), List.of(), null);
   }
 
   private static Set<RaftMember> set(RaftMember... names) {

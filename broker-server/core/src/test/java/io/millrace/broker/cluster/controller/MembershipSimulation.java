@@ -281,12 +281,14 @@ final class MembershipSimulation {
         assertThat(voters).as("a directory is deleted").doesNotContain(name);
         running.remove(name);
         deleted.add(name);
-        truth.commit(Commands.removed(broker, new ReplicaId(KEY.topicId(), 0, removed.idx())));
+        truth.commit(
+            Commands.removed(broker, new ReplicaId(KEY.topicId(), 0, removed.generation())));
       }
     }
     for (ReplicaEntry replica : truth.truth().raftGroup(KEY).replicas()) {
       if (replica.broker() == broker && !running.contains(RaftMember.of(replica))) {
-        truth.commit(Commands.started(broker, new ReplicaId(KEY.topicId(), 0, replica.idx())));
+        truth.commit(
+            Commands.started(broker, new ReplicaId(KEY.topicId(), 0, replica.generation())));
         // A resync copies the leader's configurations.
         running.add(RaftMember.of(replica));
         held.put(RaftMember.of(replica), confIndex);

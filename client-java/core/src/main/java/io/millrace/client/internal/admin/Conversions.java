@@ -101,7 +101,7 @@ public final class Conversions {
 
   private static TopicDescription.Replica replica(ReplicaInfo info) {
     return new TopicDescription.Replica(
-        info.getBroker(), info.getIdx(), info.getIncarnation(), info.getStarted());
+        info.getBroker(), info.getGeneration(), info.getIncarnation(), info.getStarted());
   }
 
   public static ClusterDescription cluster(MetadataResponse response) {

@@ -5,7 +5,7 @@ import java.util.concurrent.atomic.AtomicReference;
 
 /**
  * The run of one suspect, which is a record that may be crashing its consumers. The consumer runs
- * it alone, so that the leader knows whom to blame if the lease expires again.
+ * it alone, so that the leader knows whose attempt to count if the lease expires again.
  *
  * <pre>
  * DRAINING     The client's consumers start nothing more, and the running jobs finish.

@@ -184,8 +184,8 @@ public final class QueueWorkers<K, V> implements QueueSubscription, StagedClose 
     } catch (RuntimeException | Error e) {
       // A record that causes an Error must use up its attempts. But any record of a batch may be
       // the cause, and the job of any worker may have filled the heap.
-      boolean toBlame = attempt.records.size() == 1 && !(e instanceof OutOfMemoryError);
-      session.settleByDefault(attempt.records, toBlame ? Settler.RETRY : Settler.ABANDON);
+      boolean counted = attempt.records.size() == 1 && !(e instanceof OutOfMemoryError);
+      session.settleByDefault(attempt.records, counted ? Settler.RETRY : Settler.ABANDON);
       session.fail(e);
     } finally {
       freeWorker(attempt);

@@ -26,7 +26,7 @@ import org.jspecify.annotations.Nullable;
  * @param subscriptions the members' distinct subscriptions; an empty group keeps its last ones
  * @param classic the membership if Kafka clients were the last to use the group, otherwise null
  * @param owner the user whose quota the group counts against, or empty
- * @param timeMillis the elapsed time of the last update, or 0 if it is unknown. An empty group has
+ * @param timeMillis the cluster time of the last update, or 0 if it is unknown. An empty group has
  *     had no members since then.
  * @param used the partitions that may have an offset
  */

@@ -16,7 +16,7 @@ public record DeletedTopic(UUID id, String name, List<Remaining> remaining) {
     static final Comparator<Remaining> ORDER =
         Comparator.comparingInt(Remaining::partition)
             .thenComparingInt(r -> r.replica().broker())
-            .thenComparingInt(r -> r.replica().idx());
+            .thenComparingInt(r -> r.replica().generation());
   }
 
   public DeletedTopic {

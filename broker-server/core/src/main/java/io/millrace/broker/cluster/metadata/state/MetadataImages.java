@@ -130,7 +130,7 @@ public final class MetadataImages {
       image.setSoleSurvivor(partition.soleSurvivor().toName());
     }
     return image
-        .setLastIdx(partition.lastIdx())
+        .setLastGeneration(partition.lastGeneration())
         .setChangeTerm(partition.changeTerm())
         .addAllPreviousBrokers(partition.previousBrokers())
         .build();
@@ -141,12 +141,13 @@ public final class MetadataImages {
     return new PartitionEntry(
         replicas,
         image.getInitialVotersCount() == 0 ? brokersOf(replicas) : image.getInitialVotersList(),
-        image.getLastIdx(),
+        image.getLastGeneration(),
         image.getChangeTerm(),
         image.getPreviousBrokersList(),
         replicas(image.getRemovedList()),
         image.hasSoleSurvivor()
-            ? new RaftMember(image.getSoleSurvivor().getBroker(), image.getSoleSurvivor().getIdx())
+            ? new RaftMember(
+                image.getSoleSurvivor().getBroker(), image.getSoleSurvivor().getGeneration())
             : null);
   }
 
@@ -176,7 +177,7 @@ public final class MetadataImages {
     return ReplicaImage.newBuilder()
         .setBroker(replica.broker())
         .setIncarnation(Uuids.toBytes(replica.incarnation()))
-        .setIdx(replica.idx())
+        .setGeneration(replica.generation())
         .setStarted(replica.started())
         .setRole(
             switch (replica.role()) {
@@ -191,7 +192,7 @@ public final class MetadataImages {
     return new ReplicaEntry(
         image.getBroker(),
         Uuids.of(image.getIncarnation()),
-        image.getIdx(),
+        image.getGeneration(),
         image.getStarted(),
         switch (image.getRole()) {
           case ROLE_VOTER -> Role.VOTER;

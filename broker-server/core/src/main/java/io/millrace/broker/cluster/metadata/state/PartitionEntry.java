@@ -11,9 +11,9 @@ import org.jspecify.annotations.Nullable;
  * reassigned.
  *
  * @param replicas the preferred leader, then the other voters, then learners and leaving replicas
- * @param initialVoters brokers in the group's first configuration. A replica with idx 0 must
+ * @param initialVoters brokers in the group's first configuration. A replica with generation 0 must
  *     bootstrap with exactly these, or it could form a separate group.
- * @param lastIdx highest idx assigned so far
+ * @param lastGeneration highest generation assigned so far
  * @param changeTerm term of the leader that may change the membership; older leaders are fenced
  * @param previousBrokers the assignment that cancelling restores, or empty. It is set until the
  *     leader has reported that the Raft configuration matches the target.
@@ -24,14 +24,14 @@ import org.jspecify.annotations.Nullable;
 public record PartitionEntry(
     List<ReplicaEntry> replicas,
     List<Integer> initialVoters,
-    int lastIdx,
+    int lastGeneration,
     long changeTerm,
     List<Integer> previousBrokers,
     List<ReplicaEntry> removed,
     @Nullable RaftMember soleSurvivor) {
 
   static final Comparator<ReplicaEntry> BY_NAME =
-      Comparator.comparingInt(ReplicaEntry::broker).thenComparingInt(ReplicaEntry::idx);
+      Comparator.comparingInt(ReplicaEntry::broker).thenComparingInt(ReplicaEntry::generation);
 
   public PartitionEntry {
     replicas = List.copyOf(replicas);
@@ -56,7 +56,8 @@ public record PartitionEntry(
   public @Nullable ReplicaEntry onBroker(int broker) {
     ReplicaEntry found = null;
     for (ReplicaEntry replica : replicas) {
-      if (replica.broker() == broker && (found == null || replica.idx() > found.idx())) {
+      if (replica.broker() == broker
+          && (found == null || replica.generation() > found.generation())) {
         found = replica;
       }
     }
@@ -64,9 +65,9 @@ public record PartitionEntry(
   }
 
   /** Returns the replica, or null. */
-  public @Nullable ReplicaEntry replica(int broker, int idx) {
+  public @Nullable ReplicaEntry replica(int broker, int generation) {
     for (ReplicaEntry replica : replicas) {
-      if (replica.broker() == broker && replica.idx() == idx) {
+      if (replica.broker() == broker && replica.generation() == generation) {
         return replica;
       }
     }
@@ -87,10 +88,11 @@ public record PartitionEntry(
   }
 
   /**
-   * Returns whether the idx was assigned in the past and the replica is no longer in the target.
+   * Returns whether the generation was assigned in the past and the replica is no longer in the
+   * target.
    */
-  public boolean isRetired(int broker, int idx) {
-    return idx <= lastIdx && replica(broker, idx) == null;
+  public boolean isRetired(int broker, int generation) {
+    return generation <= lastGeneration && replica(broker, generation) == null;
   }
 
   /** Returns whether a change of the assigned brokers is unfinished, and can be cancelled. */
@@ -121,38 +123,58 @@ public record PartitionEntry(
 
   public PartitionEntry with(ReplicaEntry changed) {
     List<ReplicaEntry> copy = new ArrayList<>(replicas);
-    copy.replaceAll(r -> r.broker() == changed.broker() && r.idx() == changed.idx() ? changed : r);
+    copy.replaceAll(
+        r ->
+            r.broker() == changed.broker() && r.generation() == changed.generation() ? changed : r);
     return withReplicas(copy);
   }
 
   public PartitionEntry withReplicas(List<ReplicaEntry> newReplicas) {
     return new PartitionEntry(
-        newReplicas, initialVoters, lastIdx, changeTerm, previousBrokers, removed, soleSurvivor);
+        newReplicas,
+        initialVoters,
+        lastGeneration,
+        changeTerm,
+        previousBrokers,
+        removed,
+        soleSurvivor);
   }
 
-  public PartitionEntry withLastIdx(int newLastIdx) {
+  public PartitionEntry withLastGeneration(int newLastGeneration) {
     return new PartitionEntry(
-        replicas, initialVoters, newLastIdx, changeTerm, previousBrokers, removed, soleSurvivor);
+        replicas,
+        initialVoters,
+        newLastGeneration,
+        changeTerm,
+        previousBrokers,
+        removed,
+        soleSurvivor);
   }
 
   public PartitionEntry withChangeTerm(long newTerm) {
     return new PartitionEntry(
-        replicas, initialVoters, lastIdx, newTerm, previousBrokers, removed, soleSurvivor);
+        replicas, initialVoters, lastGeneration, newTerm, previousBrokers, removed, soleSurvivor);
   }
 
   public PartitionEntry withPreviousBrokers(List<Integer> brokers) {
     return new PartitionEntry(
-        replicas, initialVoters, lastIdx, changeTerm, brokers, removed, soleSurvivor);
+        replicas, initialVoters, lastGeneration, changeTerm, brokers, removed, soleSurvivor);
   }
 
   public PartitionEntry withRemoved(List<ReplicaEntry> newRemoved) {
     return new PartitionEntry(
-        replicas, initialVoters, lastIdx, changeTerm, previousBrokers, newRemoved, soleSurvivor);
+        replicas,
+        initialVoters,
+        lastGeneration,
+        changeTerm,
+        previousBrokers,
+        newRemoved,
+        soleSurvivor);
   }
 
   public PartitionEntry withSoleSurvivor(@Nullable RaftMember survivor) {
     return new PartitionEntry(
-        replicas, initialVoters, lastIdx, changeTerm, previousBrokers, removed, survivor);
+        replicas, initialVoters, lastGeneration, changeTerm, previousBrokers, removed, survivor);
   }
 
   public PartitionEntry withoutRemoved(Predicate<ReplicaEntry> gone) {

@@ -3,14 +3,14 @@ package io.millrace.broker.cluster.metadata.state;
 import io.millrace.broker.cluster.message.ReplicaName;
 import java.util.Comparator;
 
-/** Identifies a replica within its Raft group. See {@link ReplicaEntry} for {@code idx}. */
-public record RaftMember(int broker, int idx) implements Comparable<RaftMember> {
+/** Identifies a replica within its Raft group. See {@link ReplicaEntry} for {@code generation}. */
+public record RaftMember(int broker, int generation) implements Comparable<RaftMember> {
 
   private static final Comparator<RaftMember> ORDER =
-      Comparator.comparingInt(RaftMember::broker).thenComparingInt(RaftMember::idx);
+      Comparator.comparingInt(RaftMember::broker).thenComparingInt(RaftMember::generation);
 
   public static RaftMember of(ReplicaEntry replica) {
-    return new RaftMember(replica.broker(), replica.idx());
+    return new RaftMember(replica.broker(), replica.generation());
   }
 
   @Override
@@ -21,10 +21,10 @@ public record RaftMember(int broker, int idx) implements Comparable<RaftMember> 
   /** Returns the JRaft peer id. */
   @Override
   public String toString() {
-    return "b" + broker + ":0" + (idx == 0 ? "" : ":" + idx);
+    return "b" + broker + ":0" + (generation == 0 ? "" : ":" + generation);
   }
 
   public ReplicaName toName() {
-    return ReplicaName.newBuilder().setBroker(broker).setIdx(idx).build();
+    return ReplicaName.newBuilder().setBroker(broker).setGeneration(generation).build();
   }
 }

@@ -5,12 +5,13 @@ import java.util.UUID;
 /**
  * A replica in the target membership of a Raft group.
  *
- * @param idx 0 for an initial voter. Every later replica gets a number that is never reused within
- *     the group, so it cannot be mistaken for an earlier replica on the same broker.
+ * @param generation 0 for an initial voter. Every later replica gets a number that is never reused
+ *     within the group, so it cannot be mistaken for an earlier replica on the same broker.
  * @param started whether its directory has been created. If so, a missing directory means data
  *     loss.
  */
-public record ReplicaEntry(int broker, UUID incarnation, int idx, boolean started, Role role) {
+public record ReplicaEntry(
+    int broker, UUID incarnation, int generation, boolean started, Role role) {
 
   /** The incarnation of a lost replica, or of an initial voter that has not registered yet. */
   public static final UUID NO_DIRECTORY = new UUID(0, 0);
@@ -24,8 +25,8 @@ public record ReplicaEntry(int broker, UUID incarnation, int idx, boolean starte
     LEARNER
   }
 
-  public ReplicaEntry(int broker, UUID incarnation, int idx, boolean started) {
-    this(broker, incarnation, idx, started, Role.VOTER);
+  public ReplicaEntry(int broker, UUID incarnation, int generation, boolean started) {
+    this(broker, incarnation, generation, started, Role.VOTER);
   }
 
   public boolean isLeaving() {
@@ -33,16 +34,16 @@ public record ReplicaEntry(int broker, UUID incarnation, int idx, boolean starte
   }
 
   public ReplicaEntry asStarted() {
-    return new ReplicaEntry(broker, incarnation, idx, true, role);
+    return new ReplicaEntry(broker, incarnation, generation, true, role);
   }
 
   public ReplicaEntry withRole(Role newRole) {
-    return new ReplicaEntry(broker, incarnation, idx, started, newRole);
+    return new ReplicaEntry(broker, incarnation, generation, started, newRole);
   }
 
   /** Marks a replica whose files are lost for removal. */
   public ReplicaEntry asLost() {
-    return new ReplicaEntry(broker, NO_DIRECTORY, idx, started, Role.LEAVING);
+    return new ReplicaEntry(broker, NO_DIRECTORY, generation, started, Role.LEAVING);
   }
 
   public boolean isOn(int otherBroker, UUID otherIncarnation) {

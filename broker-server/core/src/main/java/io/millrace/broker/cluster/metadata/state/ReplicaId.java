@@ -5,13 +5,14 @@ import io.millrace.broker.common.Uuids;
 import java.util.Comparator;
 import java.util.UUID;
 
-/** Identifies a replica on this broker. See {@link ReplicaEntry} for {@code idx}. */
-public record ReplicaId(UUID topicId, int partition, int idx) implements Comparable<ReplicaId> {
+/** Identifies a replica on this broker. See {@link ReplicaEntry} for {@code generation}. */
+public record ReplicaId(UUID topicId, int partition, int generation)
+    implements Comparable<ReplicaId> {
 
   private static final Comparator<ReplicaId> ORDER =
       Comparator.comparing(ReplicaId::topicId)
           .thenComparingInt(ReplicaId::partition)
-          .thenComparingInt(ReplicaId::idx);
+          .thenComparingInt(ReplicaId::generation);
 
   public RaftGroupId raftGroup() {
     return new RaftGroupId(topicId, partition);
@@ -35,12 +36,12 @@ public record ReplicaId(UUID topicId, int partition, int idx) implements Compara
     return ReplicaKey.newBuilder()
         .setTopicId(Uuids.toBytes(topicId))
         .setPartition(partition)
-        .setIdx(idx)
+        .setGeneration(generation)
         .build();
   }
 
   public static ReplicaId of(ReplicaKey key) {
-    return new ReplicaId(Uuids.of(key.getTopicId()), key.getPartition(), key.getIdx());
+    return new ReplicaId(Uuids.of(key.getTopicId()), key.getPartition(), key.getGeneration());
   }
 
   @Override
@@ -50,6 +51,6 @@ public record ReplicaId(UUID topicId, int partition, int idx) implements Compara
 
   @Override
   public String toString() {
-    return raftGroupName() + (idx == 0 ? "" : "#" + idx);
+    return raftGroupName() + (generation == 0 ? "" : "#" + generation);
   }
 }

@@ -24,7 +24,7 @@ import org.jspecify.annotations.Nullable;
  * @param previousCounts the partition count before each growth, oldest first
  * @param liftedSeal partitions accept writes unless their log has a higher seal. Each growth raises
  *     it.
- * @param restoredMillis the elapsed time at which it was restored from a backup, or 0. The age of
+ * @param restoredMillis the cluster time at which it was restored from a backup, or 0. The age of
  *     an older record counts from then.
  */
 public record TopicEntry(

@@ -33,7 +33,7 @@ final class BrokerTransitions {
 
   private BrokerTransitions() {}
 
-  /** Registers a broker and returns the idx of its metadata replica. */
+  /** Registers a broker and returns the generation of its metadata replica. */
   static int register(MetadataState state, Draft draft, RegisterBroker command) {
     int id = command.getId();
     if (id < 1 || !Uuids.isUuid(command.getIncarnation())) {
@@ -94,7 +94,7 @@ final class BrokerTransitions {
       draft.metadataGroup = initialMetadataGroup(state, command.getBootstrapVotersList());
     }
     draft.metadataGroup = addMetadataReplica(draft.metadataGroup, broker, command.getJoins());
-    return requireNonNull(draft.metadataGroup.onBroker(id)).idx();
+    return requireNonNull(draft.metadataGroup.onBroker(id)).generation();
   }
 
   static void requireFeatureLevel(BrokerEntry broker, int level, ErrorCode errorCode) {
@@ -115,18 +115,19 @@ final class BrokerTransitions {
     }
   }
 
-  /** Gives each replica in a lost data directory a successor with a new idx. */
+  /** Gives each replica in a lost data directory a successor with a new generation. */
   private static PartitionEntry replaceReplicas(
       PartitionEntry raftGroup, BrokerEntry lost, BrokerEntry broker) {
     List<ReplicaEntry> replicas = new ArrayList<>();
     List<ReplicaEntry> leaving = new ArrayList<>();
-    int lastIdx = raftGroup.lastIdx();
+    int lastGeneration = raftGroup.lastGeneration();
     for (ReplicaEntry replica : raftGroup.replicas()) {
       if (replica.isLeaving()) {
         leaving.add(replica);
       } else if (replica.isOn(lost.id(), lost.incarnation())) {
         replicas.add(
-            new ReplicaEntry(broker.id(), broker.incarnation(), ++lastIdx, false, replica.role()));
+            new ReplicaEntry(
+                broker.id(), broker.incarnation(), ++lastGeneration, false, replica.role()));
         leaving.add(replica.withRole(Role.LEAVING));
       } else {
         replicas.add(replica);
@@ -135,7 +136,7 @@ final class BrokerTransitions {
     replicas.addAll(leaving);
     return raftGroup
         .withReplicas(replicas)
-        .withLastIdx(lastIdx)
+        .withLastGeneration(lastGeneration)
         .withoutRemoved(r -> r.isOn(lost.id(), lost.incarnation()));
   }
 
@@ -159,7 +160,8 @@ final class BrokerTransitions {
       // An initial voter registers for the first time.
       if (!joins) {
         return raftGroup.with(
-            new ReplicaEntry(own.broker(), broker.incarnation(), own.idx(), true, own.role()));
+            new ReplicaEntry(
+                own.broker(), broker.incarnation(), own.generation(), true, own.role()));
       }
       // The original directory was lost before it registered, but it may have voted.
       replicas.remove(own);
@@ -168,10 +170,10 @@ final class BrokerTransitions {
     } else if (own != null && own.isOn(broker.id(), broker.incarnation()) && !own.isLeaving()) {
       return raftGroup;
     }
-    int idx = raftGroup.lastIdx() + 1;
-    replicas.add(0, new ReplicaEntry(broker.id(), broker.incarnation(), idx, false, role));
+    int generation = raftGroup.lastGeneration() + 1;
+    replicas.add(0, new ReplicaEntry(broker.id(), broker.incarnation(), generation, false, role));
     replicas.sort(BY_ROLE);
-    return raftGroup.withReplicas(replicas).withLastIdx(idx);
+    return raftGroup.withReplicas(replicas).withLastGeneration(generation);
   }
 
   static void setDraining(MetadataState state, Draft draft, SetDraining command) {

@@ -90,7 +90,7 @@ public final class MetadataTransitions {
       case REGISTER_OFFSETS -> registerOffsets(draft, command.getRegisterOffsets());
       case REMOVE_GROUP -> removeConsumerGroup(draft, command.getRemoveGroup());
       case REGISTER_BROKER ->
-          result.setMetadataIdx(
+          result.setMetadataGeneration(
               BrokerTransitions.register(state, draft, command.getRegisterBroker()));
       case SET_DRAINING -> BrokerTransitions.setDraining(state, draft, command.getSetDraining());
       case FORGET_BROKER -> BrokerTransitions.forget(state, draft, command.getForgetBroker());

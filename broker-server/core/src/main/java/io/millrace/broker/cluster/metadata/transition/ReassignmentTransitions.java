@@ -98,27 +98,27 @@ final class ReassignmentTransitions {
     }
   }
 
-  /** Makes the brokers the target voters. Existing replicas keep their idx. */
+  /** Makes the brokers the target voters. Existing replicas keep their generation. */
   private static PartitionEntry reassign(
       MetadataState state, RaftGroupId id, List<BrokerEntry> brokers) {
     PartitionEntry raftGroup = state.existingRaftGroup(id);
     List<ReplicaEntry> replicas = new ArrayList<>();
     List<ReplicaEntry> others = new ArrayList<>(raftGroup.replicas());
-    int lastIdx = raftGroup.lastIdx();
+    int lastGeneration = raftGroup.lastGeneration();
     for (BrokerEntry broker : brokers) {
       ReplicaEntry existing = raftGroup.onBroker(broker.id());
       if (existing != null && state.isRegistered(existing)) {
         others.remove(existing);
         replicas.add(existing.withRole(Role.VOTER));
       } else {
-        replicas.add(new ReplicaEntry(broker.id(), broker.incarnation(), ++lastIdx, false));
+        replicas.add(new ReplicaEntry(broker.id(), broker.incarnation(), ++lastGeneration, false));
       }
     }
     for (ReplicaEntry other : others) {
       boolean learner = id.isMetadata() && !other.isLeaving();
       replicas.add(other.withRole(learner ? Role.LEARNER : Role.LEAVING));
     }
-    PartitionEntry changed = raftGroup.withReplicas(replicas).withLastIdx(lastIdx);
+    PartitionEntry changed = raftGroup.withReplicas(replicas).withLastGeneration(lastGeneration);
     if (id.isMetadata() || raftGroup.isReassigning()) {
       return changed;
     }
@@ -153,7 +153,7 @@ final class ReassignmentTransitions {
     List<ReplicaEntry> replicas = new ArrayList<>(raftGroup.replicas());
     List<ReplicaEntry> removed = new ArrayList<>(raftGroup.removed());
     for (ReplicaName name : command.getReplicasList()) {
-      ReplicaEntry left = raftGroup.replica(name.getBroker(), name.getIdx());
+      ReplicaEntry left = raftGroup.replica(name.getBroker(), name.getGeneration());
       if (left != null && left.isLeaving() && replicas.size() > 1) {
         replicas.remove(left);
         if (state.isRegistered(left)) { // Otherwise there is no directory left to delete.
@@ -185,13 +185,13 @@ final class ReassignmentTransitions {
     }
     PartitionEntry raftGroup = state.existingRaftGroup(id);
     ReplicaName name = command.getSurvivor();
-    ReplicaEntry survivor = raftGroup.replica(name.getBroker(), name.getIdx());
+    ReplicaEntry survivor = raftGroup.replica(name.getBroker(), name.getGeneration());
     if (survivor == null) {
       throw new RejectedException(
           "%s no longer has that replica on broker %d", state.nameOf(id), name.getBroker());
     }
     // Repeating a recovery would cut off the replicas added since the first one.
-    if (!id.isMetadata() && raftGroup.lastIdx() != command.getLastIdx()) {
+    if (!id.isMetadata() && raftGroup.lastGeneration() != command.getLastGeneration()) {
       throw new RejectedException(
           "the replicas of %s have changed; check its status again", state.nameOf(id));
     }
@@ -218,7 +218,7 @@ final class ReassignmentTransitions {
     List<ReplicaEntry> replicas = new ArrayList<>();
     replicas.add(survivor.withRole(Role.VOTER));
     boolean demoteOneVoter = survivor.role() == Role.LEARNER;
-    int lastIdx = raftGroup.lastIdx();
+    int lastGeneration = raftGroup.lastGeneration();
     for (ReplicaEntry other : raftGroup.replicas()) {
       BrokerEntry broker = state.broker(other.broker());
       boolean complete = survivor.isLeaving() && replicas.size() >= raftGroup.voters().size();
@@ -230,9 +230,13 @@ final class ReassignmentTransitions {
         role = Role.LEARNER;
         demoteOneVoter = false;
       }
-      replicas.add(new ReplicaEntry(broker.id(), broker.incarnation(), ++lastIdx, false, role));
+      replicas.add(
+          new ReplicaEntry(broker.id(), broker.incarnation(), ++lastGeneration, false, role));
     }
     replicas.sort(BrokerTransitions.BY_ROLE);
-    return raftGroup.withReplicas(replicas).withLastIdx(lastIdx).withPreviousBrokers(List.of());
+    return raftGroup
+        .withReplicas(replicas)
+        .withLastGeneration(lastGeneration)
+        .withPreviousBrokers(List.of());
   }
 }

@@ -41,7 +41,7 @@ final class ReplicaTransitions {
     for (ReplicaId id : validate(state, report)) {
       PartitionEntry partition = partitionOf(draft, id);
       if (partition != null) {
-        ReplicaEntry replica = partition.replica(report.getBroker(), id.idx());
+        ReplicaEntry replica = partition.replica(report.getBroker(), id.generation());
         if (replica != null && state.isRegistered(replica)) {
           draft.putRaftGroup(id.raftGroup(), change.apply(partition, replica));
         }
@@ -54,18 +54,19 @@ final class ReplicaTransitions {
     if (lost.isLeaving() || !lost.started()) {
       return partition;
     }
-    int idx = partition.lastIdx() + 1;
+    int generation = partition.lastGeneration() + 1;
     List<ReplicaEntry> replicas = new ArrayList<>(partition.replicas());
     replicas.set(
         replicas.indexOf(lost),
-        new ReplicaEntry(lost.broker(), lost.incarnation(), idx, false, lost.role()));
+        new ReplicaEntry(lost.broker(), lost.incarnation(), generation, false, lost.role()));
     replicas.add(lost.asLost());
-    return partition.withReplicas(replicas).withLastIdx(idx);
+    return partition.withReplicas(replicas).withLastGeneration(generation);
   }
 
   static void removed(MetadataState state, Draft draft, ReplicaReport report) {
     for (ReplicaId id : validate(state, report)) {
-      Predicate<ReplicaEntry> gone = r -> r.broker() == report.getBroker() && r.idx() == id.idx();
+      Predicate<ReplicaEntry> gone =
+          r -> r.broker() == report.getBroker() && r.generation() == id.generation();
       draft.removeDeleted(
           id.topicId(), r -> r.partition() == id.partition() && gone.test(r.replica()));
       PartitionEntry partition = partitionOf(draft, id);

@@ -236,9 +236,9 @@ class MetadataStateTest {
     ReplicaId p0 = new ReplicaId(FIRST, 0, 0);
     ReplicaId p1 = new ReplicaId(FIRST, 1, 0);
     ReplicaId p2 = new ReplicaId(FIRST, 2, 0);
-    ReplicaId otherIdx = new ReplicaId(FIRST, 0, 1);
+    ReplicaId otherGeneration = new ReplicaId(FIRST, 0, 1);
     apply(Commands.started(2, p0));
-    MetadataResult result = apply(Commands.started(2, p0, p1, p2, otherIdx));
+    MetadataResult result = apply(Commands.started(2, p0, p1, p2, otherGeneration));
     assertThat(MetadataResults.isDone(result)).isTrue();
     assertThat(state.topic(FIRST).partition(0).onBroker(2).started()).isTrue();
     assertThat(state.topic(FIRST).partition(1).onBroker(2).started()).isTrue();

@@ -72,8 +72,8 @@ class ReassignmentTransitionsTest {
     return metadata.truth().raftGroup(KEY);
   }
 
-  private static ReplicaEntry replica(int broker, int idx, boolean started, Role place) {
-    return new ReplicaEntry(broker, FakeCluster.incarnation(broker), idx, started, place);
+  private static ReplicaEntry replica(int broker, int generation, boolean started, Role place) {
+    return new ReplicaEntry(broker, FakeCluster.incarnation(broker), generation, started, place);
   }
 
   @Test
@@ -112,7 +112,7 @@ class ReassignmentTransitionsTest {
   }
 
   @Test
-  void idxIsNeverReused() {
+  void generationIsNeverReused() {
     commit(target(1, 2, 4));
     commit(target(1, 2, 5));
     commit(target(1, 2, 4));
@@ -223,7 +223,7 @@ class ReassignmentTransitionsTest {
     commit(register(3, new UUID(9, 10), true));
     assertThat(orders().removed()).isEmpty();
     PartitionEntry group = metadata.truth().metadataGroup();
-    assertThat(group.voters().stream().map(ReplicaEntry::idx)).containsExactly(0, 3, 4);
+    assertThat(group.voters().stream().map(ReplicaEntry::generation)).containsExactly(0, 3, 4);
     assertThat(group.leaving()).hasSize(2);
   }
 
@@ -234,9 +234,9 @@ class ReassignmentTransitionsTest {
     assertThat(group.replicas())
         .contains(replica(4, 1, false, Role.LEARNER), replica(5, 2, false, Role.LEARNER));
     MetadataResult result = metadata.commit(register(6, new UUID(9, 9), true));
-    assertThat(result.getMetadataIdx()).isEqualTo(3);
+    assertThat(result.getMetadataGeneration()).isEqualTo(3);
     result = metadata.commit(register(6, new UUID(9, 9), true));
-    assertThat(result.getMetadataIdx()).isEqualTo(3);
+    assertThat(result.getMetadataGeneration()).isEqualTo(3);
   }
 
   @Test
@@ -320,6 +320,6 @@ class ReassignmentTransitionsTest {
         MetadataCommands.lossAccepted(
             RaftGroupId.METADATA, new RaftMember(2, 0), 8, 0, "two disks"));
     assertThat(metadata.truth().metadataGroup().soleSurvivor()).isNull();
-    assertThat(metadata.truth().metadataGroup().onBroker(3).idx()).isPositive();
+    assertThat(metadata.truth().metadataGroup().onBroker(3).generation()).isPositive();
   }
 }

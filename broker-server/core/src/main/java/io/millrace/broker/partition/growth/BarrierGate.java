@@ -7,10 +7,10 @@ import java.util.Set;
  * Withholds the records after a barrier from one group, until the group has processed the older
  * records of their keys in other partitions. See {@code docs/guides/adding-partitions.md}.
  *
- * <p>A hold is not replicated. It starts with all barriers closed, so its owner replaces it
+ * <p>A gate is not replicated. It starts with all barriers closed, so its owner replaces it
  * whenever the group may have moved backwards. Thread-safe.
  */
-public final class BarrierHold extends SeededIdentity {
+public final class BarrierGate extends SeededIdentity {
 
   /**
    * The result of checking a group's progress in the other partitions.
@@ -20,14 +20,14 @@ public final class BarrierHold extends SeededIdentity {
    */
   public record Check(int openCount, Set<Integer> awaited) {}
 
-  private final BarrierHolds holds;
+  private final BarrierGates gates;
   private final String group;
   private final long queueId;
   private final Runnable onChecked;
   private volatile Check lastCheck = new Check(0, Set.of());
 
-  BarrierHold(BarrierHolds holds, String group, long queueId, Runnable onChecked) {
-    this.holds = holds;
+  BarrierGate(BarrierGates gates, String group, long queueId, Runnable onChecked) {
+    this.gates = gates;
     this.group = group;
     this.queueId = queueId;
     this.onChecked = onChecked;
@@ -40,9 +40,9 @@ public final class BarrierHold extends SeededIdentity {
    * @param end at most the high watermark, so that all barriers below it are known
    */
   public long limit(long end) {
-    long barrier = holds.barriers().nextOffset(lastCheck.openCount());
+    long barrier = gates.barriers().nextOffset(lastCheck.openCount());
     if (barrier != Long.MAX_VALUE) {
-      holds.requestCheck(this);
+      gates.requestCheck(this);
     }
     return Math.min(end, barrier);
   }
@@ -58,7 +58,7 @@ public final class BarrierHold extends SeededIdentity {
   /** Explains why records are withheld, or returns an empty string if none are. */
   public String describe() {
     Set<Integer> awaited = lastCheck.awaited();
-    long end = holds.highWatermark();
+    long end = gates.highWatermark();
     long barrier = limit(end);
     if (awaited.isEmpty() || barrier == end) {
       return "";

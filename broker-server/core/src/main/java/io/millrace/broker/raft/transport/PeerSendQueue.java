@@ -24,7 +24,7 @@ import org.jspecify.annotations.Nullable;
  * <p>Each callback is invoked exactly once on its executor, with a response, a connection failure
  * or a timeout. Thread-safe and non-blocking.
  */
-final class Outbox {
+final class PeerSendQueue {
 
   /** A frame exceeds this size only if it has a single request. */
   static final int MAX_FRAME_BYTES = 128 << 10;
@@ -45,7 +45,7 @@ final class Outbox {
   private long longestTimeoutMillis;
 
   /** The requests that arrive until the {@code flusher} runs its task share a frame. */
-  Outbox(Lane lane, Link link, Executor flusher) {
+  PeerSendQueue(Lane lane, Link link, Executor flusher) {
     this.lane = lane;
     this.link = link;
     this.flusher = flusher;

@@ -32,7 +32,7 @@ import java.util.function.LongSupplier;
  *
  * <p>Reads confirm their leader with heartbeats of their own, which are always sent. Thread-safe.
  */
-public final class QuietFollowers {
+public final class QuiescentFollowers {
 
   private record Follower(String group, SuspendedHeartbeats heartbeats) {}
 
@@ -43,7 +43,7 @@ public final class QuietFollowers {
   private long lastCheckMillis;
 
   /** {@code steadyMillis} tells for how long neither a given broker nor this one has been away. */
-  public QuietFollowers(IntToLongFunction steadyMillis, LongSupplier nowMillis) {
+  public QuiescentFollowers(IntToLongFunction steadyMillis, LongSupplier nowMillis) {
     this.steadyMillis = steadyMillis;
     this.nowMillis = nowMillis;
     lastCheckMillis = nowMillis.getAsLong();

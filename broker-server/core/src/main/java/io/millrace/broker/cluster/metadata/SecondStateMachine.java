@@ -12,16 +12,20 @@ import io.millrace.broker.cluster.metadata.state.MetadataState;
  * <p>All methods run on the apply thread. Indexes are those of {@link MetadataState#index}, so they
  * are not reused after an unsafe recovery.
  */
-public interface MetadataSidecar {
+public interface SecondStateMachine {
 
   /**
-   * Applies an entry from {@link MetadataRaftGroup#proposeToSidecar}. It must be deterministic.
+   * Applies an entry from {@link MetadataRaftGroup#proposeToSecondMachine}. It must be
+   * deterministic.
    *
    * @return false if the entry was rejected and has changed nothing
    */
   boolean apply(long index, ByteString entry);
 
-  /** Reports that the log is applied up to this index, whose entry was not for the sidecar. */
+  /**
+   * Reports that the log is applied up to this index, whose entry was not for the second state
+   * machine.
+   */
   void advance(long index);
 
   /** Serializes the state. The result is empty if there is none. */

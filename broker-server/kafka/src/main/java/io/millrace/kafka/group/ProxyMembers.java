@@ -31,34 +31,34 @@ import org.apache.kafka.common.message.SyncGroupRequestData.SyncGroupRequestAssi
 import org.apache.kafka.common.protocol.Errors;
 
 /**
- * Represents the classic members of a mixed group at the native coordinator. Each has a
- * <em>stand-in</em> there: a native member that holds the partitions which the classic member may
- * own. The native coordinator thus assigns all partitions, and gives none to two members.
+ * Represents the classic members of a mixed group at the native coordinator. Each has a <em>proxy
+ * member</em> there: a native member that holds the partitions which the classic member may own.
+ * The native coordinator thus assigns all partitions, and gives none to two members.
  *
  * <p>The {@link ClassicGroup} keeps its sessions and generations. Only its leader's assignment is
- * replaced, by what the stand-ins are offered:
+ * replaced, by what the proxy members are offered:
  *
  * <pre>
- * anna (classic)         her stand-in                  bert (consumer)
+ * anna (classic)         her proxy member                  bert (consumer)
  * owns p and q           holds p and q                 joins; q is withheld
  * is told to rejoin  &lt;-  is offered only p
  * rejoins without q      generation 5 is stored
  *                        reports that q is free    -&gt;  gets q
  * </pre>
  *
- * <p>A stand-in reports only a stored generation. If it released q as soon as anna rejoined, her
- * delayed commit of generation 4 would still be accepted, and a new coordinator would restore that
- * generation and give her q again. Confined to the coordinator thread.
+ * <p>A proxy member reports only a stored generation. If it released q as soon as anna rejoined,
+ * her delayed commit of generation 4 would still be accepted, and a new coordinator would restore
+ * that generation and give her q again. Confined to the coordinator thread.
  */
-final class StandIns {
+final class ProxyMembers {
 
-  /** A stand-in's id is its member's id with this prefix, which no client may use. */
+  /** A proxy member's id is its member's id with this prefix, which no client may use. */
   static final String ID_PREFIX = "classic:";
 
-  /** A stand-in leaves with its member, so its own session is as long as possible. */
+  /** A proxy member leaves with its member, so its own session is as long as possible. */
   private static final int SESSION_MILLIS = 3_600_000;
 
-  /** A stand-in learns only from a heartbeat that a partition has become free. */
+  /** A proxy member learns only from a heartbeat that a partition has become free. */
   private static final int HEARTBEAT_MILLIS = 1000;
 
   private final ClassicGroup classic;
@@ -71,28 +71,30 @@ final class StandIns {
   /** The group epoch at the start of the last round. */
   private long roundEpoch;
 
-  StandIns(
+  ProxyMembers(
       ClassicGroup classic, ConsumerMembers consumers, ProtocolMigration.Environment environment) {
     this.classic = classic;
     this.consumers = consumers;
     this.environment = environment;
   }
 
-  static boolean isStandIn(String nativeId) {
+  static boolean isProxyMember(String nativeId) {
     return nativeId.startsWith(ID_PREFIX);
   }
 
   /** Returns the id by which the client behind a native member knows itself. */
   static String memberId(String nativeId) {
-    return isStandIn(nativeId) ? nativeId.substring(ID_PREFIX.length()) : nativeId;
+    return isProxyMember(nativeId) ? nativeId.substring(ID_PREFIX.length()) : nativeId;
   }
 
-  /** Returns whether a classic member's stand-in is in the committed entry. */
+  /** Returns whether a classic member's proxy member is in the committed entry. */
   boolean existsFor(String id) {
     return environment.entry().members().containsKey(ID_PREFIX + id);
   }
 
-  /** Returns a stand-in that has a member's present partitions, or throws if it can have none. */
+  /**
+   * Returns a proxy member that has a member's present partitions, or throws if it can have none.
+   */
   MemberEntry create(ClassicMember member) {
     Heartbeat fields = heartbeatOf(member, HeartbeatKind.HEARTBEAT_JOIN, List.of());
     long epoch = environment.entry() == null ? 1 : environment.entry().epoch();
@@ -118,11 +120,11 @@ final class StandIns {
   }
 
   /**
-   * Sends a heartbeat for each member, removes the stand-ins of former members, and passes the
+   * Sends a heartbeat for each member, removes the proxy members of former members, and passes the
    * offered partitions to the classic group.
    *
-   * @param repeat whether to use the offers of a second round. They include what other stand-ins
-   *     have released in the first, which saves a rebalance.
+   * @param repeat whether to use the offers of a second round. They include what other proxy
+   *     members have released in the first, which saves a rebalance.
    */
   private CompletableFuture<Void> round(boolean repeat) {
     int generation = classic.generation();
@@ -134,7 +136,7 @@ final class StandIns {
     }
     var removals =
         environment.entry().members().keySet().stream()
-            .filter(id -> isStandIn(id) && !offers.containsKey(memberId(id)))
+            .filter(id -> isProxyMember(id) && !offers.containsKey(memberId(id)))
             .map(id -> consumers.remove(id).handle((done, failure) -> Futures.errorCode(failure)))
             .toList();
     return inOrder(removals)
@@ -151,14 +153,14 @@ final class StandIns {
             });
   }
 
-  /** The partitions that a member may use now, or the error of its stand-in's heartbeat. */
+  /** The partitions that a member may use now, or the error of its proxy member's heartbeat. */
   private record Offer(List<TopicPartition> partitions, Errors error) {}
 
   private boolean isCurrent(int generation) {
     return classic.isSettled() && classic.generation() == generation && environment.entry() != null;
   }
 
-  /** Removes the members whose stand-ins were rejected. Returns whether all have an offer. */
+  /** Removes the members whose proxy members were rejected. Returns whether all have an offer. */
   private boolean checkErrors(Map<String, Offer> offers) {
     offers.forEach(
         (id, offer) -> {
@@ -189,7 +191,9 @@ final class StandIns {
     }
   }
 
-  /** A stand-in joins only during a rebalance. A member that loses it later has lost its place. */
+  /**
+   * A proxy member joins only during a rebalance. A member that loses it later has lost its place.
+   */
   private CompletableFuture<Offer> heartbeat(ClassicMember member) {
     Heartbeat heartbeat =
         heartbeatOf(

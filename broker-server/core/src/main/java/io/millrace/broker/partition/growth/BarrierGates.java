@@ -9,16 +9,16 @@ import java.util.concurrent.ConcurrentHashMap;
 import java.util.function.LongSupplier;
 import java.util.function.Supplier;
 
-/** The {@link BarrierHold}s of one replica. Thread-safe. */
-public final class BarrierHolds {
+/** The {@link BarrierGate}s of one replica. Thread-safe. */
+public final class BarrierGates {
 
   private final Supplier<Barriers> barriers;
   private final LongSupplier highWatermark;
   private final Runnable wakeFetches;
-  private final Map<String, BarrierHold> byConsumerGroup = new ConcurrentHashMap<>();
-  private final Set<BarrierHold> toCheck = ConcurrentHashMap.newKeySet();
+  private final Map<String, BarrierGate> byConsumerGroup = new ConcurrentHashMap<>();
+  private final Set<BarrierGate> toCheck = ConcurrentHashMap.newKeySet();
 
-  public BarrierHolds(
+  public BarrierGates(
       Supplier<Barriers> barriers, LongSupplier highWatermark, Runnable wakeFetches) {
     this.barriers = barriers;
     this.highWatermark = highWatermark;
@@ -34,18 +34,18 @@ public final class BarrierHolds {
     return highWatermark.getAsLong();
   }
 
-  /** Applies {@link BarrierHold#limit} to a fetch. A fetch without a group is never limited. */
+  /** Applies {@link BarrierGate#limit} to a fetch. A fetch without a group is never limited. */
   public long fetchLimit(String group, long end) {
     if (group.isEmpty() || barriers().newest() == 0) {
       return end;
     }
-    return byConsumerGroup.computeIfAbsent(group, name -> newHold(name, 0, wakeFetches)).limit(end);
+    return byConsumerGroup.computeIfAbsent(group, name -> newGate(name, 0, wakeFetches)).limit(end);
   }
 
   /** Explains why records are withheld from a consumer group, or returns an empty string. */
   public String describe(String group) {
-    BarrierHold hold = byConsumerGroup.get(group);
-    return hold == null ? "" : hold.describe();
+    BarrierGate gate = byConsumerGroup.get(group);
+    return gate == null ? "" : gate.describe();
   }
 
   /** Closes all barriers for a consumer group again, because its offsets may have been reset. */
@@ -54,23 +54,23 @@ public final class BarrierHolds {
   }
 
   /**
-   * Creates a hold that the caller keeps.
+   * Creates a gate that the caller keeps.
    *
    * @param queueId 0 for a consumer group
-   * @param onChecked wakes the waiting requests, which call {@link BarrierHold#limit} again; must
+   * @param onChecked wakes the waiting requests, which call {@link BarrierGate#limit} again; must
    *     not block
    */
-  public BarrierHold newHold(String group, long queueId, Runnable onChecked) {
-    return new BarrierHold(this, group, queueId, onChecked);
+  public BarrierGate newGate(String group, long queueId, Runnable onChecked) {
+    return new BarrierGate(this, group, queueId, onChecked);
   }
 
-  void requestCheck(BarrierHold hold) {
-    toCheck.add(hold);
+  void requestCheck(BarrierGate gate) {
+    toCheck.add(gate);
   }
 
-  /** Removes and returns the holds that await a check. */
-  public List<BarrierHold> takeUnchecked() {
-    List<BarrierHold> taken = new ArrayList<>(toCheck);
+  /** Removes and returns the gates that await a check. */
+  public List<BarrierGate> takeUnchecked() {
+    List<BarrierGate> taken = new ArrayList<>(toCheck);
     taken.forEach(toCheck::remove);
     return taken;
   }

@@ -28,7 +28,7 @@ import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 
 /** Runs JRaft's real replicator for a follower that has all 40 entries, with a manual clock. */
-class QuietFollowersTest {
+class QuiescentFollowersTest {
 
   private static final PeerId LEADER = PeerIds.of(1, 0);
   private static final PeerId FOLLOWER = PeerIds.of(2, 0);
@@ -40,7 +40,7 @@ class QuietFollowersTest {
   private final List<Object> timers = new ArrayList<>();
   private long now;
   private long upMillis = 60_000;
-  private final QuietFollowers quiet = new QuietFollowers(id -> upMillis, () -> now);
+  private final QuiescentFollowers quiescent = new QuiescentFollowers(id -> upMillis, () -> now);
   private ThreadId id;
   private LogManager.NewLogCallback onNewEntry;
   private long lastIndex = 40;
@@ -62,7 +62,7 @@ class QuietFollowersTest {
   }
 
   @Test
-  void idleFollowerGetsOneHeartbeatPerQuietPeriod() {
+  void idleFollowerGetsOneHeartbeatPerQuiescentInterval() {
     heartbeatSucceeds(40);
     pass(QUIESCENT_HEARTBEAT_MILLIS - INTERVAL_MILLIS);
     assertThat(timers).isEmpty();
@@ -88,7 +88,7 @@ class QuietFollowersTest {
 
   @Test
   void preVoteResumesTheHeartbeats() {
-    assertResumedBy(() -> quiet.campaigned("g"));
+    assertResumedBy(() -> quiescent.campaigned("g"));
   }
 
   @Test
@@ -106,12 +106,12 @@ class QuietFollowersTest {
 
   private void heartbeatSucceeds(long commitIndex) {
     var heartbeat = RaftTransportTest.append("g", 1, 0).toBuilder().setCommittedIndex(commitIndex);
-    quiet.responded(
+    quiescent.responded(
         fake(ReplicatorGroup.class, (name, arguments) -> id), FOLLOWER, heartbeat.build(), SUCCESS);
   }
 
   private void pass(long millis) {
-    for (long end = now + millis; now < end; quiet.check()) {
+    for (long end = now + millis; now < end; quiescent.check()) {
       now += INTERVAL_MILLIS;
     }
   }

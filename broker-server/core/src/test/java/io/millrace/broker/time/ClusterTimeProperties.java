@@ -12,11 +12,11 @@ import net.jqwik.api.ForAll;
 import net.jqwik.api.Property;
 
 /**
- * Compares the brokers' elapsed time with real time, under clock steps, restarts and failovers. Any
- * broker may be the next leader, so every check covers all of them. If elapsed time gains on real
+ * Compares the brokers' cluster time with real time, under clock steps, restarts and failovers. Any
+ * broker may be the next leader, so every check covers all of them. If cluster time gains on real
  * time, records are deleted early and jobs expire early. If it loses, durations are prolonged.
  */
-class ElapsedTimeProperties {
+class ClusterTimeProperties {
 
   private static final Path DATA = Path.of("/data");
   private static final long START = 1_800_000_000_000L;
@@ -207,7 +207,7 @@ class ElapsedTimeProperties {
   private List<Long> errors() {
     return running().stream()
         .filter(node -> node.clock.isSynchronized())
-        .map(node -> node.clock.elapsedMillis() - realTime)
+        .map(node -> node.clock.clusterMillis() - realTime)
         .distinct()
         .toList();
   }

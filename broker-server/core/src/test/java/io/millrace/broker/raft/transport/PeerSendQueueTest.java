@@ -31,7 +31,7 @@ import java.util.stream.IntStream;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
 
-class OutboxTest {
+class PeerSendQueueTest {
 
   private record Sent(
       List<RaftBatch.Item> requests, long timeoutMillis, PeerNetwork.ResponseHandler handler) {
@@ -63,7 +63,8 @@ class OutboxTest {
 
   private final List<Sent> frames = new ArrayList<>();
   private final Queue<Runnable> flushes = new ArrayDeque<>();
-  private final Outbox outbox = new Outbox(Lane.ENTRIES, this::request, flushes::add);
+  private final PeerSendQueue sendQueue =
+      new PeerSendQueue(Lane.ENTRIES, this::request, flushes::add);
   private boolean connected = true;
 
   private void request(ByteBuf payload, long timeoutMillis, PeerNetwork.ResponseHandler handler) {
@@ -78,7 +79,7 @@ class OutboxTest {
   private List<Object> send(int bytes, long timeoutMillis) {
     var callback = new Callback(new ArrayList<>(), Runnable::run);
     var request = append("g", 1, 1).toBuilder().setData(ByteString.copyFrom(new byte[bytes]));
-    outbox.send(request.build(), true, callback, timeoutMillis);
+    sendQueue.send(request.build(), true, callback, timeoutMillis);
     return callback.outcomes();
   }
 
@@ -111,13 +112,13 @@ class OutboxTest {
   @Test
   void eachRequestEndsOnceWhenSendersResponsesAndFailuresRace() {
     var pool = new ForkJoinPool(4);
-    Outbox.Link link =
+    PeerSendQueue.Link link =
         (payload, timeoutMillis, handler) -> {
           var frame = new Sent(decodeAndRelease(payload), timeoutMillis, handler);
           pool.execute(() -> frame.respond(IntStream.range(0, frame.requests().size()).toArray()));
           pool.execute(() -> handler.onFailure(PeerRequestException.notSent("lost")));
         };
-    var shared = new Outbox(Lane.ENTRIES, link, pool);
+    var shared = new PeerSendQueue(Lane.ENTRIES, link, pool);
     List<Callback> callbacks =
         Stream.generate(() -> new Callback(new CopyOnWriteArrayList<>(), pool))
             .limit(20_000)
@@ -135,11 +136,11 @@ class OutboxTest {
   @Test
   void heartbeatsOfOneTimerTickShareAFrameThatLeavesAtItsEnd() {
     var sent = new CompletableFuture<List<RaftBatch.Item>>();
-    Outbox.Link link =
+    PeerSendQueue.Link link =
         (payload, timeoutMillis, handler) -> sent.complete(decodeAndRelease(payload));
-    Outbox heartbeats =
+    PeerSendQueue heartbeats =
         new RaftTransport(1, sender -> {}, null, (broker, channel) -> link)
-            .outbox(2, Lane.HEARTBEATS);
+            .sendQueue(2, Lane.HEARTBEATS);
     var callback = new Callback(new ArrayList<>(), Runnable::run);
     Runnable tick =
         () ->
@@ -155,7 +156,7 @@ class OutboxTest {
   void largeRequestFollowsTheEarlierOnesInAFrameOfItsOwn() {
     send(10, 1000);
     send(10, 1000);
-    send(Outbox.MAX_FRAME_BYTES, 1000);
+    send(PeerSendQueue.MAX_FRAME_BYTES, 1000);
     assertThat(frames).extracting(frame -> frame.requests().size()).containsExactly(2, 1);
   }
 
