@@ -12,8 +12,10 @@ import org.jspecify.annotations.Nullable;
  */
 public record Header(String key, byte @Nullable [] value) {
 
-  public Header {
-    Objects.requireNonNull(key, "header key");
+  // The compact form would lose the annotation of the value, when compiled by JDK 17.
+  public Header(String key, byte @Nullable [] value) {
+    this.key = Objects.requireNonNull(key, "header key");
+    this.value = value;
   }
 
   @Override

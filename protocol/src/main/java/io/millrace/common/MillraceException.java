@@ -24,6 +24,12 @@ public class MillraceException extends RuntimeException {
     this.text = textOrAdvice(code, text);
   }
 
+  /** Returns the code and the text. */
+  @Override
+  public String getMessage() {
+    return code + ": " + text;
+  }
+
   public ErrorCode code() {
     return code;
   }

@@ -5,4 +5,7 @@
  * io.millrace.common.ErrorCode} identifies the error, and its {@link io.millrace.common.Outcome}
  * tells whether the request took effect.
  */
+@NullMarked
 package io.millrace.common;
+
+import org.jspecify.annotations.NullMarked;

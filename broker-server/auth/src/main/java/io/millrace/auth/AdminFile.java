@@ -11,6 +11,7 @@ import java.io.IOException;
 import java.nio.file.Path;
 import java.util.HexFormat;
 import java.util.Map;
+import org.jspecify.annotations.Nullable;
 
 /**
  * A file in the data directory that creates a cluster administrator without a login. It holds
@@ -49,7 +50,7 @@ public record AdminFile(Disk disk, Path dataDir) {
   }
 
   /** Returns the command in the file, or null if there is no file. */
-  AlterUser read() throws IOException {
+  @Nullable AlterUser read() throws IOException {
     if (!exists()) {
       return null;
     }

@@ -28,6 +28,7 @@ import io.millrace.protocol.message.UserListResponse;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Handles the requests of {@code auth.proto}. Users can be managed while authentication is still
@@ -105,7 +106,7 @@ public record AuthApis(
     try {
       return Users.toCommand(UserChanges.toCommand(change, AlterUser.Origin.CLIENT));
     } catch (IllegalArgumentException e) {
-      throw new RejectedException(ErrorCode.INVALID_SETTING, e.getMessage());
+      throw new RejectedException(ErrorCode.INVALID_SETTING, String.valueOf(e.getMessage()));
     }
   }
 
@@ -151,7 +152,7 @@ public record AuthApis(
                 }));
   }
 
-  private UserListResponse visibleUsers(Principal caller) {
+  private UserListResponse visibleUsers(@Nullable Principal caller) {
     boolean all = authorizer.allows(caller, Permission.CLUSTER_ADMIN, "");
     UserListResponse.Builder response = UserListResponse.newBuilder();
     for (UserImage user : directory.current().byName().values()) {

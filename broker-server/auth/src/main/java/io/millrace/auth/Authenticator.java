@@ -1,5 +1,7 @@
 package io.millrace.auth;
 
+import static java.util.Objects.requireNonNull;
+
 import com.google.protobuf.ByteString;
 import com.ongres.scram.common.ScramFunctions;
 import com.ongres.scram.common.ScramMechanism;
@@ -18,6 +20,7 @@ import java.util.Map;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.function.LongSupplier;
 import java.util.function.Predicate;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Verifies the logins of all listeners, and tracks the sessions of open connections. Thread-safe.
@@ -80,7 +83,7 @@ public final class Authenticator {
   }
 
   /** Accepts the common name of a verified certificate (null without one) if it is a user. */
-  public Principal loginWithCertificate(String name, InetAddress address) {
+  public Principal loginWithCertificate(@Nullable String name, InetAddress address) {
     if (name == null) {
       throw new RejectedException(
           ErrorCode.UNAUTHENTICATED, "A password or a trusted client certificate is required");
@@ -113,7 +116,7 @@ public final class Authenticator {
       limiter.recordFailure(address, name);
       throw deny(name, address, "wrong user name or password");
     }
-    return new Principal(name, address, users.byName().get(name).getLoginVersion());
+    return new Principal(name, address, requireNonNull(users.byName().get(name)).getLoginVersion());
   }
 
   /** Returns the users, provided that they are complete enough to decide this login. */

@@ -1,5 +1,7 @@
 package io.millrace.auth;
 
+import static java.util.Objects.requireNonNull;
+
 import io.millrace.auth.message.UserImage;
 import io.millrace.broker.common.Account;
 import io.millrace.broker.common.EventLog;
@@ -9,6 +11,7 @@ import io.millrace.protocol.message.AclEntry;
 import java.util.function.LongSupplier;
 import java.util.function.Predicate;
 import java.util.function.Supplier;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Makes the access decisions of all listeners, and writes them to the audit log. Anything that no
@@ -42,17 +45,17 @@ public final class Authorizer {
   }
 
   /** Returns whether the user still exists and has the same password as at the login. */
-  public boolean isValid(Principal principal) {
+  public boolean isValid(@Nullable Principal principal) {
     return !enabled || userOf(principal) != null;
   }
 
   /** Decides without logging. Use it to filter listings. */
-  public boolean allows(Principal principal, Permission permission, String name) {
+  public boolean allows(@Nullable Principal principal, Permission permission, String name) {
     return !enabled || hasAcl(principal, acl -> permission.isGrantedBy(acl, name));
   }
 
   /** Decides whether the user may allocate producer ids (compare KIP-679), without logging. */
-  public boolean canWriteAnyTopic(Principal principal) {
+  public boolean canWriteAnyTopic(@Nullable Principal principal) {
     return !enabled
         || hasAcl(principal, acl -> Permission.TOPIC_WRITE.isGrantedBy(acl, acl.getName()));
   }
@@ -63,13 +66,16 @@ public final class Authorizer {
   }
 
   /** Turns a newly allocated producer id into one that only this user may use. */
-  public long assignProducerId(Principal principal, long allocated) {
-    return enabled ? ProducerIdOwner.assign(principal.name(), allocated) : allocated;
+  public long assignProducerId(@Nullable Principal principal, long allocated) {
+    return enabled
+        ? ProducerIdOwner.assign(requireNonNull(principal).name(), allocated)
+        : allocated;
   }
 
   /** Decides whether the user may send a batch with this producer id, and logs a denial. */
-  public boolean authorizeProducerId(Principal principal, long producerId) {
-    boolean allowed = !enabled || ProducerIdOwner.mayUse(principal.name(), producerId);
+  public boolean authorizeProducerId(@Nullable Principal principal, long producerId) {
+    boolean allowed =
+        !enabled || ProducerIdOwner.mayUse(requireNonNull(principal).name(), producerId);
     if (!allowed) {
       logDenial(principal, explainProducerId(producerId));
     }
@@ -82,7 +88,8 @@ public final class Authorizer {
   }
 
   /** Decides, and logs a denial with the name of the attempted action. */
-  public boolean authorize(Principal principal, Permission permission, String name, String action) {
+  public boolean authorize(
+      @Nullable Principal principal, Permission permission, String name, String action) {
     boolean allowed = allows(principal, permission, name);
     if (!allowed) {
       logDenial(principal, action + " needs " + permission.describe(truncate(name)));
@@ -91,14 +98,15 @@ public final class Authorizer {
   }
 
   /** Like {@link #authorize}, but a denial throws {@link RejectedException}. */
-  public void require(Principal principal, Permission permission, String name, String action) {
+  public void require(
+      @Nullable Principal principal, Permission permission, String name, String action) {
     if (!authorize(principal, permission, name, action)) {
       throw new RejectedException(ErrorCode.NOT_AUTHORIZED, explain(principal, permission, name));
     }
   }
 
   /** Returns the error message for a denial. */
-  public static String explain(Principal principal, Permission permission, String name) {
+  public static String explain(@Nullable Principal principal, Permission permission, String name) {
     return "User %s has no %s. An administrator can grant it with `acl grant`"
         .formatted(
             principal == null ? "(anonymous)" : principal.name(),
@@ -110,14 +118,14 @@ public final class Authorizer {
   }
 
   /** Logs a permitted administrative request. Its effect is logged when it is committed. */
-  public void audit(Principal principal, String action) {
+  public void audit(@Nullable Principal principal, String action) {
     if (enabled) {
-      events.add(EventLog.Kind.ADMIN, "User %s requested %s", principal, action);
+      events.add(EventLog.Kind.ADMIN, "User %s requested %s", String.valueOf(principal), action);
     }
   }
 
   /** Logs a denial, at a limited rate so that clients cannot fill the disk. */
-  public synchronized void logDenial(Principal principal, String reason) {
+  public synchronized void logDenial(@Nullable Principal principal, String reason) {
     long now = clockMillis.getAsLong() / 1000;
     denialsInSecond = now == second ? denialsInSecond + 1 : 1;
     second = now;
@@ -132,14 +140,16 @@ public final class Authorizer {
     }
   }
 
-  private boolean hasAcl(Principal principal, Predicate<AclEntry> condition) {
+  private boolean hasAcl(@Nullable Principal principal, Predicate<AclEntry> condition) {
     UserImage user = userOf(principal);
     return user != null && user.getAclsList().stream().anyMatch(condition);
   }
 
   /** Returns the current state of a principal's user, or null if the login is not valid. */
-  UserImage userOf(Principal principal) {
+  @Nullable UserImage userOf(@Nullable Principal principal) {
     UserImage user = principal == null ? null : users.get().byName().get(principal.name());
-    return user != null && user.getLoginVersion().equals(principal.loginVersion()) ? user : null;
+    return user != null && user.getLoginVersion().equals(requireNonNull(principal).loginVersion())
+        ? user
+        : null;
   }
 }

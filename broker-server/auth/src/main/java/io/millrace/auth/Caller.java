@@ -1,5 +1,7 @@
 package io.millrace.auth;
 
+import static java.util.Objects.requireNonNull;
+
 import com.google.protobuf.ByteString;
 import com.google.protobuf.Message;
 import com.google.protobuf.TextFormat;
@@ -22,6 +24,7 @@ import java.util.Objects;
 import java.util.Set;
 import java.util.TreeSet;
 import java.util.UUID;
+import org.jspecify.annotations.Nullable;
 
 /**
  * The sender of one native request. It resolves the ids in the request to names for the {@link
@@ -35,12 +38,12 @@ final class Caller implements Scope {
   final MetadataState state;
 
   private final Authorizer authorizer;
-  private final Principal principal;
+  private final @Nullable Principal principal;
   private final ApiKind kind;
   private final Set<String> administered = new TreeSet<>();
-  private QueueInfo queue;
+  private @Nullable QueueInfo queue;
 
-  Caller(Authorizer authorizer, Principal principal, ApiKind kind, MetadataState state) {
+  Caller(Authorizer authorizer, @Nullable Principal principal, ApiKind kind, MetadataState state) {
     this.authorizer = authorizer;
     this.principal = principal;
     this.kind = kind;
@@ -53,12 +56,12 @@ final class Caller implements Scope {
 
   /** Returns whether the caller may read the records of the queue that the request names. */
   boolean canReadQueue() {
-    return can(Permission.TOPIC_READ, queue.getTopic());
+    return can(Permission.TOPIC_READ, requireNonNull(queue).getTopic());
   }
 
   @Override
   public String user() {
-    return principal.name();
+    return requireNonNull(principal).name();
   }
 
   @Override
@@ -106,7 +109,7 @@ final class Caller implements Scope {
       throw new RejectedException(
           ErrorCode.NOT_AUTHORIZED,
           "User %s has no write access to any topic. See `acl grant`",
-          principal.name());
+          requireNonNull(principal).name());
     }
   }
 
@@ -169,7 +172,7 @@ final class Caller implements Scope {
   public PartitionLookup writable(PartitionLookup partitions) {
     return new PartitionLookup() {
       @Override
-      public Partition find(UUID topicId, int number) {
+      public @Nullable Partition find(UUID topicId, int number) {
         Partition partition = partitions.find(topicId, number);
         return partition != null && can(Permission.TOPIC_WRITE, partition.id().topicName())
             ? partition

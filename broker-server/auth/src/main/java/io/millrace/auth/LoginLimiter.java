@@ -6,6 +6,7 @@ import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.function.LongSupplier;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Limits password guessing. Failures are counted per address and user, so that neither an attacker
@@ -20,7 +21,7 @@ final class LoginLimiter {
   private static final int MAX_COUNTS = 10_000;
 
   /** A null user stands for all users. */
-  private record Key(InetAddress address, String user) {}
+  private record Key(InetAddress address, @Nullable String user) {}
 
   private record Count(long sinceMillis, int failures) {}
 

@@ -55,6 +55,7 @@ import io.millrace.protocol.message.TransactionEndRequest;
 import io.millrace.protocol.message.TransactionInitRequest;
 import java.util.function.BiConsumer;
 import java.util.function.Function;
+import org.jspecify.annotations.Nullable;
 
 /**
  * The permissions that each native request needs. The switch has no default, so a new request kind
@@ -99,7 +100,7 @@ public record RequestRules(
   }
 
   /** Returns null for handshakes and inter-broker requests, which the dispatcher restricts. */
-  private static Rule ruleFor(ApiKind kind) {
+  private static @Nullable Rule ruleFor(ApiKind kind) {
     return switch (kind) {
       case HELLO, AUTHENTICATE, PEER_HELLO, PEER_PROOF, PEER_PING, RAFT, METADATA_COMMAND -> null;
       case LEADER_ANNOUNCEMENT, TRANSFER_LEADER, DEAD_LETTER, BARRIER_PROGRESS -> null;

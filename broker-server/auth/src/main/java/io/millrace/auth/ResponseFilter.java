@@ -4,6 +4,7 @@ import static io.millrace.auth.Permission.CLUSTER_READ;
 import static io.millrace.auth.Permission.GROUP_DESCRIBE;
 import static io.millrace.auth.Permission.TOPIC_DESCRIBE;
 import static io.millrace.auth.Permission.TOPIC_READ;
+import static java.util.Objects.requireNonNull;
 
 import com.google.protobuf.Message;
 import io.millrace.broker.api.RequestContext;
@@ -35,6 +36,7 @@ import io.netty.util.ReferenceCountUtil;
 import java.util.List;
 import java.util.Set;
 import java.util.function.Function;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Removes the topics, groups and record keys that a caller may not see from a response.
@@ -55,7 +57,7 @@ record ResponseFilter(Caller caller, ApiKind kind, boolean namedTopics, Responde
   ResponseFilter(Caller caller, RequestContext request, Responder responder) {
     this(
         caller,
-        request.frame().kind(),
+        requireNonNull(request.frame().kind()),
         request.frame().kind() == ApiKind.METADATA
             && request.header(MetadataRequest.parser()).getTopicsCount() > 0,
         responder);
@@ -224,7 +226,7 @@ record ResponseFilter(Caller caller, ApiKind kind, boolean namedTopics, Responde
   }
 
   @Override
-  public void respond(Message header, ByteBuf payload, Runnable release) {
+  public void respond(Message header, @Nullable ByteBuf payload, Runnable release) {
     if (accept(header, payload != null)) {
       responder.respond(filter(header), payload, release);
     } else {
@@ -263,7 +265,7 @@ record ResponseFilter(Caller caller, ApiKind kind, boolean namedTopics, Responde
   }
 
   @Override
-  public void failAndClose(ErrorCode code, String text) {
+  public void failAndClose(ErrorCode code, @Nullable String text) {
     responder.failAndClose(code, text);
   }
 }

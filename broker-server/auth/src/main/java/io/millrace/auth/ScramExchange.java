@@ -28,7 +28,11 @@ final class ScramExchange {
 
   private final Matcher first;
   private final String serverNonce;
+
+  @SuppressWarnings("NullAway.Init") // Set before its first use.
   private String serverFirst;
+
+  @SuppressWarnings("NullAway.Init") // Set before its first use.
   private String serverFinal;
 
   /** Parses the client-first message, or throws {@link RejectedException}. */

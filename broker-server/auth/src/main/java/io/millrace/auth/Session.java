@@ -1,5 +1,7 @@
 package io.millrace.auth;
 
+import static java.util.Objects.requireNonNull;
+
 import io.millrace.auth.message.UserImage;
 import io.millrace.broker.api.Connection;
 import io.millrace.broker.common.RejectedException;
@@ -10,6 +12,7 @@ import java.util.HexFormat;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Executor;
 import java.util.concurrent.atomic.AtomicInteger;
+import org.jspecify.annotations.Nullable;
 
 /** The login state of one connection. */
 public final class Session {
@@ -23,9 +26,9 @@ public final class Session {
   private final Authenticator authenticator;
   private final Authorizer authorizer;
   private final Connection connection;
-  private ScramExchange exchange;
+  private @Nullable ScramExchange exchange;
   private volatile long revocations;
-  private volatile Principal principal;
+  private volatile @Nullable Principal principal;
 
   Session(Authenticator authenticator, Authorizer authorizer, Connection connection) {
     this.authenticator = authenticator;
@@ -34,7 +37,7 @@ public final class Session {
   }
 
   /** Returns the user, or null before the login. Thread-safe. */
-  public Principal principal() {
+  public @Nullable Principal principal() {
     return principal;
   }
 
@@ -69,7 +72,7 @@ public final class Session {
             exchange.user(),
             connection.address(),
             mechanism,
-            credential -> exchange.verify(data, credential)));
+            credential -> requireNonNull(exchange).verify(data, credential)));
     return exchange.serverFinal();
   }
 
@@ -78,7 +81,7 @@ public final class Session {
    *
    * @param hashing checks the password, which takes too long for the event loop
    */
-  public CompletableFuture<Void> authenticatePlain(String data, Executor hashing) {
+  public CompletableFuture<Void> authenticatePlain(String data, @Nullable Executor hashing) {
     String[] fields = data.split("\0", -1); // The user to act as, the user and the password.
     if (principal != null
         || fields.length != 3

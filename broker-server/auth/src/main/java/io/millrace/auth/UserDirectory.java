@@ -1,5 +1,7 @@
 package io.millrace.auth;
 
+import static java.util.Objects.requireNonNull;
+
 import io.millrace.auth.message.AlterUser;
 import io.millrace.broker.cluster.MetadataService;
 import io.millrace.broker.cluster.metadata.state.MetadataResults;
@@ -9,6 +11,7 @@ import io.millrace.broker.datadir.DataLayout;
 import java.io.IOException;
 import java.util.concurrent.Executor;
 import java.util.function.BooleanSupplier;
+import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -28,7 +31,7 @@ public final class UserDirectory {
   private final MetadataService metadata;
   private final BooleanSupplier caughtUp;
   private final AdminFile file;
-  private final AlterUser pendingAdmin;
+  private final @Nullable AlterUser pendingAdmin;
   private final Users untilLoaded;
 
   public UserDirectory(MetadataService metadata, BooleanSupplier caughtUp, AdminFile file)
@@ -38,7 +41,7 @@ public final class UserDirectory {
     this.file = file;
     pendingAdmin = file.read();
     boolean reset = pendingAdmin != null && pendingAdmin.getOrigin() == AlterUser.Origin.RESET;
-    untilLoaded = reset ? Users.NONE.apply(pendingAdmin) : Users.NONE;
+    untilLoaded = reset ? Users.NONE.apply(requireNonNull(pendingAdmin)) : Users.NONE;
   }
 
   public Users current() {
@@ -73,7 +76,7 @@ public final class UserDirectory {
 
   private void deleteAdminFile() {
     try {
-      file.delete(pendingAdmin);
+      file.delete(requireNonNull(pendingAdmin));
     } catch (IOException e) {
       LOG.warn("Failed to delete {}, which has no further effect", DataLayout.PENDING_ADMIN, e);
     }

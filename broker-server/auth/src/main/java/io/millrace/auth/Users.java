@@ -29,6 +29,7 @@ import java.util.Optional;
 import java.util.Set;
 import java.util.SortedMap;
 import java.util.TreeMap;
+import org.jspecify.annotations.Nullable;
 
 /**
  * The users of a cluster, with their credentials and ACLs. They are this module's part of the
@@ -142,7 +143,7 @@ public record Users(SortedMap<String, UserImage> byName, List<ByteString> nonces
   }
 
   /** Null stands for a user that does not exist, as the argument and as the result. */
-  private static UserImage change(UserImage user, AlterUser command) {
+  private static @Nullable UserImage change(UserImage user, AlterUser command) {
     UserChange change = command.getChange();
     ByteString nonce = command.getNonce();
     UserImage.Builder next =

@@ -1,13 +1,16 @@
 package io.millrace.backup;
 
+import static java.util.Objects.requireNonNull;
+
 import io.millrace.broker.BrokerServices;
 import io.millrace.broker.Extension;
 import io.millrace.protocol.frame.ApiKind;
+import org.jspecify.annotations.Nullable;
 
 /** Wires the requests of backup and restore into a broker. */
 public final class BackupExtension implements Extension {
 
-  private Uploads uploads;
+  private @Nullable Uploads uploads;
 
   @Override
   public String name() {
@@ -28,7 +31,7 @@ public final class BackupExtension implements Extension {
 
   @Override
   public void start(BrokerServices broker) {
-    uploads.scheduleCleanup();
+    requireNonNull(uploads).scheduleCleanup();
   }
 
   @Override

@@ -1,5 +1,6 @@
 package io.millrace.backup;
 
+import static java.util.Objects.requireNonNull;
 import static java.util.concurrent.CompletableFuture.completedFuture;
 
 import com.google.protobuf.InvalidProtocolBufferException;
@@ -75,7 +76,7 @@ record RestoreApi(BrokerServices broker, Uploads uploads) implements RequestHand
                 header.getContextBuilder().setMetadataIndex(broker.metadata().state().index());
                 responder.respond(header.build(), Unpooled.wrappedBuffer(progress.toByteArray()));
               } else {
-                responder.fail(failure.getCause());
+                responder.fail(requireNonNull(failure.getCause()));
               }
             })
         .whenComplete(FatalErrorHandler::reportIfError);
@@ -142,7 +143,10 @@ record RestoreApi(BrokerServices broker, Uploads uploads) implements RequestHand
         topic -> unused.put(topic.name(), broker.emptyTopicCheck().isUnused(topic, seal)));
     return CompletableFuture.allOf(unused.values().toArray(CompletableFuture[]::new))
         .thenApply(
-            done -> unused.keySet().stream().filter(name -> !unused.get(name).join()).toList());
+            done ->
+                unused.keySet().stream()
+                    .filter(name -> !requireNonNull(unused.get(name)).join())
+                    .toList());
   }
 
   private RestoreProgress upload(RestoreRequest request, ByteBuffer payload, MetadataState state)

@@ -1,5 +1,7 @@
 package io.millrace.backup;
 
+import static java.util.Objects.requireNonNull;
+
 import io.millrace.backup.message.CapturedReplica;
 import io.millrace.backup.message.RestoreProgress;
 import io.millrace.broker.api.RequestLimits;
@@ -35,6 +37,7 @@ import java.nio.ByteBuffer;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Builds a replica's directory from what a restore uploads. The result is what a resync leaves:
@@ -74,7 +77,7 @@ public final class UploadedReplica {
   private final RestoredPartition conversion;
 
   /** Null unless the upload is in progress. */
-  private PartitionLog log;
+  private @Nullable PartitionLog log;
 
   private long unsyncedBytes;
 
@@ -120,7 +123,9 @@ public final class UploadedReplica {
       disk.deleteTree(directory); // After a failed fsync, nothing in it can be trusted.
       throw new RejectedException("cannot install the replica: %s", e.getMessage());
     }
-    return RestoreProgress.newBuilder().setNextIndex(log == null ? 0 : log.lastIndex() + 1).build();
+    return RestoreProgress.newBuilder()
+        .setNextIndex(log == null ? 0 : log().lastIndex() + 1)
+        .build();
   }
 
   private void open(long firstOffset) throws IOException {
@@ -131,8 +136,8 @@ public final class UploadedReplica {
           PartitionLog.open(
               disk, directory, identity, config, new RecoveryHint(0, null, true), NO_OWNER);
     }
-    if (log.firstIndex() != FIRST_INDEX) {
-      disk.deleteTree(log.reset(FIRST_INDEX, firstOffset));
+    if (log().firstIndex() != FIRST_INDEX) {
+      disk.deleteTree(requireNonNull(log().reset(FIRST_INDEX, firstOffset)));
     }
   }
 
@@ -142,23 +147,23 @@ public final class UploadedReplica {
     List<BatchEntry> entries = new ArrayList<>();
     long index = firstIndex;
     for (ByteBuffer batch : CopiedBatches.split(batches, SOURCE)) {
-      if (index == log.lastIndex() + 1) {
-        check(BatchHeader.baseOffset(batch, 0) == log.logEndOffset(), "the offsets have a gap");
+      if (index == log().lastIndex() + 1) {
+        check(BatchHeader.baseOffset(batch, 0) == log().logEndOffset(), "the offsets have a gap");
       }
-      if (index > log.lastIndex()) {
+      if (index > log().lastIndex()) {
         entries.add(
             new BatchEntry(
                 index, BatchHeader.partitionLeaderEpoch(batch, 0), conversion.entry(batch)));
       }
       index++;
     }
-    if (newSegment && firstIndex > log.lastIndex()) {
-      log.prefix().closeActiveBelow(log.logEndOffset());
+    if (newSegment && firstIndex > log().lastIndex()) {
+      log().prefix().closeActiveBelow(log().logEndOffset());
     }
-    log.append(entries);
+    log().append(entries);
     unsyncedBytes += batches.remaining();
     if (unsyncedBytes >= WriteBack.MAX_BYTES) {
-      log.sync();
+      log().sync();
       unsyncedBytes = 0;
     }
   }
@@ -177,27 +182,29 @@ public final class UploadedReplica {
     // A state that exceeds this could not be loaded, and fails to parse instead.
     int maxStateBytes = (int) Math.min(1 << 30, Platform.current().maxHeapBytes() / 8);
     var original = CapturedReplica.parseFrom(AtomicFile.read(disk, stateUpload, maxStateBytes));
-    PartitionImage.Builder converted = conversion.state(original.getState(), log);
+    PartitionImage.Builder converted = conversion.state(original.getState(), log());
     List<ByteBuffer> markers = conversion.convertModules(converted);
     PartitionImage state = converted.build();
     PartitionState.checkVersion(state);
-    log.truncateSuffix(index - 1); // An earlier attempt may have been interrupted.
+    log().truncateSuffix(index - 1); // An earlier attempt may have been interrupted.
     if (original.hasCompacted()) {
       installCompacted(conversion.footer(original.getCompacted(), identity.topicId()));
     }
     check(
-        log.logEndOffset() == state.getNextOffset(),
+        log().logEndOffset() == state.getNextOffset(),
         "the log and its state end at different offsets");
-    check(log.firstStoredOffset() <= state.getLogStartOffset(), "the first records are missing");
+    check(log().firstStoredOffset() <= state.getLogStartOffset(), "the first records are missing");
 
     long term = conversion.term(original.getLeaderTerm());
     var voters = GroupConfiguration.newBuilder();
     brokers.forEach(broker -> voters.addPeers(PeerIds.nameOf(broker, 0)));
-    log.append(
-        List.of(
-            new BatchEntry(index, term, ControlBatch.encode(ControlType.CONF, voters.build()))));
+    log()
+        .append(
+            List.of(
+                new BatchEntry(
+                    index, term, ControlBatch.encode(ControlType.CONF, voters.build()))));
     for (ByteBuffer marker : markers) {
-      log.append(List.of(new BatchEntry(log.lastIndex() + 1, term, marker)));
+      log().append(List.of(new BatchEntry(log().lastIndex() + 1, term, marker)));
     }
     close(); // Also fsyncs the log.
     disk.delete(stateUpload);
@@ -215,7 +222,7 @@ public final class UploadedReplica {
     disk.rename(compactedUpload, directory.resolve(CompactedFile.NAME));
     close();
     open(0); // Loads the file as a starting replica does.
-    check(log.compacted().info().equals(footer.getInfo()), "the compacted file is invalid");
+    check(log().compacted().info().equals(footer.getInfo()), "the compacted file is invalid");
   }
 
   private static void check(boolean condition, String problem) throws IOException {
@@ -230,5 +237,10 @@ public final class UploadedReplica {
     if (closing != null) {
       closing.close();
     }
+  }
+
+  /** Call this only once the upload has begun. */
+  private PartitionLog log() {
+    return requireNonNull(log);
   }
 }

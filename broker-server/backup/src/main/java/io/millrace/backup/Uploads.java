@@ -1,5 +1,6 @@
 package io.millrace.backup;
 
+import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.millrace.backup.message.DiskRoom;
 import io.millrace.backup.message.RestorePlan;
 import io.millrace.broker.BrokerServices;
@@ -38,7 +39,10 @@ final class Uploads {
   private final BrokerServices broker;
   private final Disk disk;
   private final Path root;
+
+  @GuardedBy("this")
   private final Map<Path, UploadedReplica> byDirectory = new HashMap<>();
+
   private volatile boolean closed;
 
   Uploads(BrokerServices broker) {
@@ -162,6 +166,7 @@ final class Uploads {
     List.copyOf(byDirectory.keySet()).forEach(this::close);
   }
 
+  @GuardedBy("this")
   private void close(Path directory) {
     UploadedReplica upload = byDirectory.remove(directory);
     try {

@@ -1,5 +1,7 @@
 package io.millrace.http;
 
+import static java.util.Objects.requireNonNull;
+
 import io.micrometer.core.instrument.MeterRegistry;
 import io.micrometer.prometheusmetrics.PrometheusConfig;
 import io.micrometer.prometheusmetrics.PrometheusMeterRegistry;
@@ -20,6 +22,7 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
+import org.jspecify.annotations.Nullable;
 
 /** Connects the HTTP routes to a broker. */
 public final class HttpListener implements Extension {
@@ -38,10 +41,12 @@ public final class HttpListener implements Extension {
           "Comma-separated host names under which the console may be opened, besides localhost,"
               + " IP addresses and the hosts of http.listen and advertised.");
 
+  @SuppressWarnings("NullAway.Init") // Set before its first use.
   private PrometheusMeterRegistry registry;
-  private PrometheusRoute metrics;
-  private WebConsole console;
-  private HttpServer server;
+
+  private @Nullable PrometheusRoute metrics;
+  private @Nullable WebConsole console;
+  private @Nullable HttpServer server;
 
   @Override
   public String name() {
@@ -77,7 +82,7 @@ public final class HttpListener implements Extension {
     Route securedMetrics =
         request -> {
           login.requireClusterRead(login.identify(request), request);
-          return metrics.handle(request);
+          return requireNonNull(metrics).handle(request);
         };
     Map<String, Route> monitoring =
         Map.of(

@@ -1,5 +1,7 @@
 package io.millrace.journal;
 
+import static java.util.Objects.requireNonNull;
+
 import io.millrace.broker.BrokerServices;
 import io.millrace.broker.Extension;
 import io.millrace.broker.config.ConfigKey;
@@ -10,6 +12,7 @@ import java.io.IOException;
 import java.nio.file.Path;
 import java.util.List;
 import java.util.concurrent.ExecutorService;
+import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -31,9 +34,11 @@ public final class JournalExtension implements Extension {
 
   private static final Logger LOG = LoggerFactory.getLogger(JournalExtension.class);
 
+  @SuppressWarnings("NullAway.Init") // Set before its first use.
   private Journal journal;
-  private ExecutorService background;
-  private ExecutorService syncPool;
+
+  private @Nullable ExecutorService background;
+  private @Nullable ExecutorService syncPool;
 
   @Override
   public String name() {
@@ -47,7 +52,7 @@ public final class JournalExtension implements Extension {
 
   @Override
   public Disk wrapDisk(Disk disk, Path dataDir) {
-    journal = new Journal(disk, dataDir, sync -> syncPool.execute(sync));
+    journal = new Journal(disk, dataDir, sync -> requireNonNull(syncPool).execute(sync));
     return new JournaledDisk(disk, dataDir, journal);
   }
 

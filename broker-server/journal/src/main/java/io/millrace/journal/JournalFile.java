@@ -6,6 +6,7 @@ import java.io.Closeable;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.util.List;
+import org.jspecify.annotations.Nullable;
 
 /**
  * The journal on disk: a preallocated ring of blocks. Blocks are numbered without end, and block
@@ -61,7 +62,7 @@ final class JournalFile implements Closeable {
   private final int capacity;
   private long tail;
   private long head;
-  private String corruption;
+  private @Nullable String corruption;
 
   private JournalFile(DiskFile file, long bytes) {
     this.file = file;
@@ -110,7 +111,7 @@ final class JournalFile implements Closeable {
   }
 
   /** Returns what {@link #recover} or {@link #forEach} found to be corrupt, or null. */
-  String corruption() {
+  @Nullable String corruption() {
     return corruption;
   }
 
@@ -204,7 +205,7 @@ final class JournalFile implements Closeable {
   }
 
   /** Decodes a block that may be in use, and notes if it is corrupt. */
-  private Header decodeInUse(ByteBuffer block, long number) {
+  private @Nullable Header decodeInUse(ByteBuffer block, long number) {
     Header header = decode(block, number);
     if (header == null) {
       corruption = "the block at byte " + positionOf(number) + " is invalid";
@@ -213,7 +214,7 @@ final class JournalFile implements Closeable {
   }
 
   /** Advances to the payload. Returns null if the block is invalid. */
-  private Header decode(ByteBuffer block, long slot) {
+  private @Nullable Header decode(ByteBuffer block, long slot) {
     boolean intact = block.getInt() == checksum(block, 0);
     long number = block.getLong();
     if (!intact || block.getInt() != capacity || positionOf(number) != positionOf(slot)) {

@@ -1,6 +1,7 @@
 package io.millrace.journal;
 
 import static java.nio.charset.StandardCharsets.UTF_8;
+import static java.util.Objects.requireNonNull;
 
 import io.millrace.broker.io.DiskFile;
 import io.millrace.broker.io.ForwardingFile;
@@ -11,6 +12,7 @@ import java.nio.channels.ClosedChannelException;
 import java.nio.file.Path;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.atomic.AtomicInteger;
+import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -44,7 +46,7 @@ final class JournaledSegment extends ForwardingFile {
    * The first failed fsync. The kernel reports it only once, perhaps to a flush of the journal. The
    * log must learn of it too, or it would take its next fsync for a success.
    */
-  private volatile IOException syncFailure;
+  private volatile @Nullable IOException syncFailure;
 
   JournaledSegment(Journal journal, DiskFile file, Path path) {
     super(file);
@@ -68,7 +70,8 @@ final class JournaledSegment extends ForwardingFile {
   }
 
   @Override
-  public CompletableFuture<Boolean> copyToJournal(long position, int length) throws IOException {
+  public @Nullable CompletableFuture<Boolean> copyToJournal(long position, int length)
+      throws IOException {
     if (length > Journal.MAX_APPEND_BYTES || hasFailed() || !journal.prepare()) {
       return null;
     }
@@ -105,7 +108,8 @@ final class JournaledSegment extends ForwardingFile {
   @Override
   public synchronized void sync() throws IOException {
     if (hasFailed()) {
-      throw new IOException("an earlier fsync failed: " + syncFailure.getMessage(), syncFailure);
+      throw new IOException(
+          "an earlier fsync failed: " + requireNonNull(syncFailure).getMessage(), syncFailure);
     }
     hasUnsyncedCopies = false;
     writeBack.reset();
@@ -144,7 +148,7 @@ final class JournaledSegment extends ForwardingFile {
         file.write(chunk.flip(), at);
       }
     } catch (IOException e) {
-      syncFailure.addSuppressed(e);
+      requireNonNull(syncFailure).addSuppressed(e);
     }
   }
 

@@ -1,5 +1,6 @@
 package io.millrace.journal;
 
+import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.millrace.broker.io.DiskLane;
 import java.util.ArrayList;
 import java.util.List;
@@ -22,7 +23,9 @@ final class PacedSyncs {
 
   private final List<DiskLane.Job> jobs = new ArrayList<>();
   private final AtomicInteger unfinished;
-  private int expedited; // Guarded by this.
+
+  @GuardedBy("this")
+  private int expedited;
 
   /** Submits the fsyncs. The last one to finish calls {@code onDone}. */
   PacedSyncs(DiskLane lane, List<Runnable> syncs, Runnable onDone) {

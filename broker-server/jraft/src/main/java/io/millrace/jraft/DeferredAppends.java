@@ -1,5 +1,7 @@
 package io.millrace.jraft;
 
+import static java.util.Objects.requireNonNull;
+
 import com.alipay.sofa.jraft.Status;
 import com.alipay.sofa.jraft.error.RaftError;
 import com.alipay.sofa.jraft.storage.LogManager.StableClosure;
@@ -8,6 +10,7 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.BooleanSupplier;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Lets a log storage return from an append before it is durable. JRaft expects the storage to
@@ -24,8 +27,8 @@ public final class DeferredAppends<T> implements EventHandler<T> {
 
   private final EventHandler<T> handler;
   private final List<Runnable> held = new ArrayList<>();
-  private CompletableFuture<?> awaited;
-  private BooleanSupplier finish;
+  private @Nullable CompletableFuture<?> awaited;
+  private @Nullable BooleanSupplier finish;
 
   /** Stays set, or JRaft would acknowledge a repeated request for the entries from its memory. */
   private boolean failed;
@@ -69,12 +72,12 @@ public final class DeferredAppends<T> implements EventHandler<T> {
   }
 
   /** Returns what the pump must wait for before it calls {@link #resume}, or null. */
-  CompletableFuture<?> awaited() {
+  @Nullable CompletableFuture<?> awaited() {
     return awaited;
   }
 
   void resume() {
-    failed |= !finish.getAsBoolean();
+    failed |= !requireNonNull(finish).getAsBoolean();
     awaited = null;
     finish = null;
     held.forEach(RaftPools::runReportingFailure);

@@ -1,5 +1,7 @@
 package io.millrace.jraft;
 
+import static java.util.Objects.requireNonNull;
+
 import com.lmax.disruptor.EventFactory;
 import com.lmax.disruptor.EventHandler;
 import com.lmax.disruptor.ExceptionHandler;
@@ -10,6 +12,7 @@ import com.lmax.disruptor.dsl.Disruptor;
 import com.lmax.disruptor.dsl.EventHandlerGroup;
 import com.lmax.disruptor.dsl.ProducerType;
 import java.util.concurrent.Executor;
+import org.jspecify.annotations.Nullable;
 
 /**
  * A disruptor whose single event handler runs on a shared pool; see {@link RingPump}. JRaft creates
@@ -20,7 +23,7 @@ public final class PooledDisruptor<T> extends Disruptor<T> {
 
   private final Wakeup wakeup;
   private final Executor pool;
-  private RingPump<T> pump;
+  private @Nullable RingPump<T> pump;
 
   public PooledDisruptor(
       EventFactory<T> events, int ringSize, ProducerType producers, Executor pool) {
@@ -51,12 +54,12 @@ public final class PooledDisruptor<T> extends Disruptor<T> {
   @Override
   public void setDefaultExceptionHandler(ExceptionHandler<? super T> exceptionHandler) {
     super.setDefaultExceptionHandler(exceptionHandler);
-    pump.setExceptionHandler(exceptionHandler);
+    requireNonNull(pump).setExceptionHandler(exceptionHandler);
   }
 
   /** Schedules the pump when an event is published. It never blocks. */
   private static final class Wakeup implements WaitStrategy {
-    private volatile RingPump<?> pump;
+    private volatile @Nullable RingPump<?> pump;
 
     @Override
     public long waitFor(

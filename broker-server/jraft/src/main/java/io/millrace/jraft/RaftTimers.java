@@ -6,10 +6,12 @@ import com.alipay.sofa.jraft.util.timer.RaftTimerFactory;
 import com.alipay.sofa.jraft.util.timer.Timeout;
 import com.alipay.sofa.jraft.util.timer.Timer;
 import com.alipay.sofa.jraft.util.timer.TimerTask;
+import com.google.errorprone.annotations.concurrent.GuardedBy;
 import java.util.Set;
 import java.util.concurrent.ScheduledFuture;
 import java.util.concurrent.ThreadLocalRandom;
 import java.util.concurrent.TimeUnit;
+import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -123,8 +125,11 @@ public final class RaftTimers implements RaftTimerFactory {
   }
 
   private static final class VoteTimer extends SharedTimer {
-    private TickTimer.Task last; // guarded by this
-    private int doublings; // guarded by this
+    @GuardedBy("this")
+    private TickTimer.@Nullable Task last;
+
+    @GuardedBy("this")
+    private int doublings;
 
     @Override
     synchronized TickTimer.Task schedule(Runnable timeout, long delay, TimeUnit unit) {
@@ -156,7 +161,7 @@ public final class RaftTimers implements RaftTimerFactory {
   private static final class PendingTimeout implements Timeout, Runnable {
     private final Timer timer;
     private final TimerTask task;
-    private volatile TickTimer.Task scheduled;
+    private volatile TickTimer.@Nullable Task scheduled;
 
     PendingTimeout(Timer timer, TimerTask task) {
       this.timer = timer;

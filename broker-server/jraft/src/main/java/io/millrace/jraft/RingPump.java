@@ -1,5 +1,7 @@
 package io.millrace.jraft;
 
+import static java.util.Objects.requireNonNull;
+
 import com.lmax.disruptor.EventHandler;
 import com.lmax.disruptor.EventPoller;
 import com.lmax.disruptor.EventPoller.PollState;
@@ -9,6 +11,7 @@ import com.lmax.disruptor.RingBuffer;
 import com.lmax.disruptor.Sequence;
 import java.util.concurrent.Executor;
 import java.util.concurrent.atomic.AtomicInteger;
+import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -31,7 +34,7 @@ final class RingPump<T> implements EventProcessor {
   private final EventHandler<? super T> handler;
 
   /** The handler if this is the ring of a log manager, and otherwise null. */
-  private final DeferredAppends<?> appends;
+  private final @Nullable DeferredAppends<?> appends;
 
   private final Executor pool;
   private final EventPoller.Handler<T> oneEvent = this::handle;
@@ -39,7 +42,7 @@ final class RingPump<T> implements EventProcessor {
   // only after lowering it to 0. A flag would not be enough: the read-modify-write on both sides is
   // needed to make the published event visible to the pump.
   private final AtomicInteger signals = new AtomicInteger();
-  private volatile ExceptionHandler<? super T> exceptions;
+  private volatile @Nullable ExceptionHandler<? super T> exceptions;
   private volatile boolean running;
 
   RingPump(RingBuffer<T> ring, EventHandler<? super T> handler, Executor pool) {
@@ -66,7 +69,8 @@ final class RingPump<T> implements EventProcessor {
       int batches = 0;
       while (running && poll() == PollState.PROCESSING) {
         if (isDeferred()) {
-          appends.awaited().whenComplete((result, failure) -> pool.execute(this::resume));
+          requireNonNull(requireNonNull(appends).awaited())
+              .whenComplete((result, failure) -> pool.execute(this::resume));
           return;
         }
         if (++batches == RUN_BATCHES) {
@@ -84,7 +88,7 @@ final class RingPump<T> implements EventProcessor {
   }
 
   private void resume() {
-    appends.resume();
+    requireNonNull(appends).resume();
     pump();
   }
 

@@ -1,5 +1,6 @@
 package io.millrace.jraft;
 
+import com.google.errorprone.annotations.concurrent.GuardedBy;
 import java.util.ArrayDeque;
 import java.util.ArrayList;
 import java.util.HashSet;
@@ -8,6 +9,7 @@ import java.util.Queue;
 import java.util.Set;
 import java.util.concurrent.Executor;
 import java.util.concurrent.locks.LockSupport;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Runs short tasks back to back on a few threads, and adds a thread when one of them blocks.
@@ -28,12 +30,17 @@ final class RunQueue implements Executor {
   private final ThreadLocal<Runner> current = new ThreadLocal<>();
   private final ThreadLocal<List<Runnable>> heldBack = new ThreadLocal<>();
 
-  // Guarded by this.
+  @GuardedBy("this")
   private final Queue<Runnable> tasks = new ArrayDeque<>();
+
+  @GuardedBy("this")
   private long submitted;
+
+  @GuardedBy("this")
   private boolean monitoring;
 
   /** The runners that are expected to take another task soon. */
+  @GuardedBy("this")
   private final Set<Runner> active = new HashSet<>();
 
   /**
@@ -113,7 +120,7 @@ final class RunQueue implements Executor {
     threads.execute(runner); // Outside the lock, which the woken thread needs first.
   }
 
-  private synchronized Runnable nextTask(Runner runner) {
+  private synchronized @Nullable Runnable nextTask(Runner runner) {
     boolean replaced = runner.hasBlocked && active.size() >= parallelism;
     runner.hasBlocked = false;
     Runnable task = replaced ? null : tasks.poll();

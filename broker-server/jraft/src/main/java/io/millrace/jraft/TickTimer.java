@@ -1,5 +1,6 @@
 package io.millrace.jraft;
 
+import com.google.errorprone.annotations.concurrent.GuardedBy;
 import java.util.ArrayDeque;
 import java.util.ArrayList;
 import java.util.Deque;
@@ -43,8 +44,12 @@ public final class TickTimer {
   private final long beginning = System.nanoTime();
   private final ReentrantLock lock = new ReentrantLock();
   private final Condition earlier = lock.newCondition();
-  private final TreeMap<Long, List<RunnableFuture<?>>> byTick = new TreeMap<>(); // guarded by lock
-  private boolean started; // guarded by lock
+
+  @GuardedBy("lock")
+  private final TreeMap<Long, List<RunnableFuture<?>>> byTick = new TreeMap<>();
+
+  @GuardedBy("lock")
+  private boolean started;
 
   TickTimer(String threadName, long tickMillis, Executor pool) {
     this.threadName = threadName;

@@ -1,10 +1,12 @@
 package io.millrace.jraft;
 
+import com.google.errorprone.annotations.concurrent.GuardedBy;
 import java.util.ArrayDeque;
 import java.util.concurrent.Executor;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.locks.LockSupport;
 import java.util.concurrent.locks.ReentrantLock;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Runs blocking tasks on as few threads as possible. A thread is added only when all others are
@@ -24,10 +26,18 @@ final class WorkerPool implements Executor {
   private final int maxThreads;
   private final long idleNanos;
   private final ReentrantLock lock = new ReentrantLock();
-  private final ArrayDeque<Runnable> waiting = new ArrayDeque<>(); // guarded by lock
-  private final ArrayDeque<Worker> idle = new ArrayDeque<>(); // guarded by lock
-  private int threads; // guarded by lock
-  private long started; // guarded by lock
+
+  @GuardedBy("lock")
+  private final ArrayDeque<Runnable> waiting = new ArrayDeque<>();
+
+  @GuardedBy("lock")
+  private final ArrayDeque<Worker> idle = new ArrayDeque<>();
+
+  @GuardedBy("lock")
+  private int threads;
+
+  @GuardedBy("lock")
+  private long started;
 
   WorkerPool(String name, int maxThreads) {
     this(name, maxThreads, IDLE_NANOS);
@@ -107,7 +117,7 @@ final class WorkerPool implements Executor {
     }
 
     /** Returns the next task, or null if this thread should exit. */
-    private Runnable await() {
+    private @Nullable Runnable await() {
       lock.lock();
       try {
         next = waiting.poll();
@@ -140,7 +150,8 @@ final class WorkerPool implements Executor {
       }
     }
 
-    /** Removes this idle worker. The caller holds the lock. */
+    /** Removes this idle worker. */
+    @GuardedBy("lock")
     private void retire() {
       idle.remove(this);
       threads--;

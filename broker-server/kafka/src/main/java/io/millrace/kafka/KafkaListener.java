@@ -38,12 +38,13 @@ import java.net.InetSocketAddress;
 import java.util.List;
 import java.util.concurrent.ExecutorService;
 import java.util.stream.Stream;
+import org.jspecify.annotations.Nullable;
 
 /** Wires the Kafka handlers and serves them on {@code kafka.listen}. */
 public final class KafkaListener implements Extension {
 
-  private KafkaGroups groups;
-  private ExecutorService hashing;
+  private @Nullable KafkaGroups groups;
+  private @Nullable ExecutorService hashing;
 
   @Override
   public String name() {

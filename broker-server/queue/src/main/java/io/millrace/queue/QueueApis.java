@@ -1,5 +1,7 @@
 package io.millrace.queue;
 
+import static java.util.Objects.requireNonNull;
+
 import io.millrace.broker.api.Connection;
 import io.millrace.broker.api.MetadataApis;
 import io.millrace.broker.api.RequestContext;
@@ -65,6 +67,7 @@ import java.util.concurrent.CompletableFuture;
 import java.util.function.BooleanSupplier;
 import java.util.function.Function;
 import java.util.stream.Stream;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Validates the requests of {@code queue.proto}, and passes them to the metadata or to dispatchers.
@@ -108,7 +111,7 @@ public record QueueApis(
   }
 
   /** Returns a share group's queue on a topic, or null. */
-  public static QueueInfo queueOf(MetadataState state, String group, String topic) {
+  public static @Nullable QueueInfo queueOf(MetadataState state, String group, String topic) {
     return Queues.of(state).find(group, topic);
   }
 
@@ -144,7 +147,7 @@ public record QueueApis(
       return CompletableFuture.completedFuture(null);
     }
     topics.checkDiskSpace(name);
-    TopicSettings source = state.topic(queue.getTopic()).settings();
+    TopicSettings source = requireNonNull(state.topic(queue.getTopic())).settings();
     TopicSettings settings =
         TopicSettings.newBuilder()
             .setPartitions(1)
@@ -253,7 +256,7 @@ public record QueueApis(
               .thenAccept(received -> respond(responder, received))
               .exceptionally(
                   failure -> {
-                    responder.fail(failure.getCause());
+                    responder.fail(requireNonNull(failure.getCause()));
                     return null;
                   });
           poll.start(thread, request.connection(), header.getMaxWaitMillis());
@@ -273,7 +276,7 @@ public record QueueApis(
   public record Source(QueueInfo queue, QueueReceiveRequest request) {}
 
   /** The records of one of several sources, or none. */
-  public record Delivery(Source source, Received received) {}
+  public record Delivery(@Nullable Source source, Received received) {}
 
   /**
    * Like QUEUE_RECEIVE, for another listener and several queues. The records come from the first

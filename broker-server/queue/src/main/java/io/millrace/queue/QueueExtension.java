@@ -1,5 +1,7 @@
 package io.millrace.queue;
 
+import static java.util.Objects.requireNonNull;
+
 import io.millrace.broker.BrokerServices;
 import io.millrace.broker.Extension;
 import io.millrace.broker.Restorer;
@@ -12,11 +14,14 @@ import io.millrace.queue.engine.QueueService;
 import io.millrace.queue.state.Queues;
 import java.util.List;
 import java.util.Optional;
+import org.jspecify.annotations.Nullable;
 
 /** Wires the queues' requests, partition state and metrics into a broker. */
 public final class QueueExtension implements Extension {
 
-  private QueueService queues;
+  private @Nullable QueueService queues;
+
+  @SuppressWarnings("NullAway.Init") // Set before its first use.
   private QueueApis apis;
 
   @Override
@@ -48,7 +53,8 @@ public final class QueueExtension implements Extension {
     broker.readiness().waitAtStartup("queues are building their indexes", queues::isLoading);
     broker.avoidLeadershipWhile(queues::followerLacksIds);
     broker.reportLimits(queues::reachedLimits);
-    broker.extendPartitions(ControlType.QUEUE, partition -> new PartitionQueues(queues, partition));
+    broker.extendPartitions(
+        ControlType.QUEUE, partition -> new PartitionQueues(requireNonNull(queues), partition));
     broker.metadataGroup().addListener(queues::metadataChanged);
     apis = new QueueApis(queues, broker.metadataApis(), broker::isCaughtUp, broker.events());
     apis.register(broker.routes());

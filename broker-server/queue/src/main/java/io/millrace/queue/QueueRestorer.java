@@ -1,5 +1,7 @@
 package io.millrace.queue;
 
+import static java.util.Objects.requireNonNull;
+
 import com.google.protobuf.InvalidProtocolBufferException;
 import io.millrace.broker.Restorer;
 import io.millrace.broker.cluster.message.MetadataImage;
@@ -58,7 +60,7 @@ final class QueueRestorer implements Restorer {
           queue.toBuilder()
               .setName(newName(queue, restore))
               .setId(conversion.newId(queue.getId()))
-              .setTopic(topic.getName())
+              .setTopic(requireNonNull(topic).getName())
               .setTopicId(topic.getId())
               .setRestoredMillis(restore.nowMillis()));
     }
@@ -99,7 +101,7 @@ final class QueueRestorer implements Restorer {
   }
 
   private static String newTopic(QueueInfo queue, Import restore) {
-    return restore.topics().get(queue.getTopicId()).getName();
+    return requireNonNull(restore.topics().get(queue.getTopicId())).getName();
   }
 
   private static List<QueueInfo> queues(Import restore) {

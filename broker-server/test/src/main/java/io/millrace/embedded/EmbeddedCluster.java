@@ -1,5 +1,7 @@
 package io.millrace.embedded;
 
+import static java.util.Objects.requireNonNull;
+
 import com.alipay.sofa.jraft.Node;
 import io.millrace.auth.AdminFile;
 import io.millrace.auth.Users;
@@ -42,6 +44,7 @@ import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 import java.util.stream.IntStream;
 import java.util.stream.Stream;
+import org.jspecify.annotations.Nullable;
 
 /**
  * A cluster of real brokers inside this JVM, for tests. The brokers listen on free loopback ports.
@@ -101,10 +104,13 @@ public final class EmbeddedCluster implements AutoCloseable {
     private final Map<String, Integer> topics = new LinkedHashMap<>();
     private int brokers = 3;
     private boolean stableLeaders = true;
-    private Path directory;
-    private String adminUser;
+    private @Nullable Path directory;
+    private @Nullable String adminUser;
+
+    @SuppressWarnings("NullAway.Init") // Set before its first use.
     private String adminPassword;
-    private IntFunction<Disk> disks;
+
+    private @Nullable IntFunction<Disk> disks;
 
     private Builder() {}
 
@@ -260,7 +266,9 @@ public final class EmbeddedCluster implements AutoCloseable {
     overrides = Map.copyOf(builder.settings);
     disks = builder.disks != null ? builder.disks : id -> newDisk();
     temporary = builder.directory == null;
-    directory = temporary ? Files.createTempDirectory("millrace-embedded") : builder.directory;
+    directory =
+        requireNonNull(
+            temporary ? Files.createTempDirectory("millrace-embedded") : builder.directory);
   }
 
   /** Returns a builder for three brokers in a temporary directory. */
@@ -476,7 +484,8 @@ public final class EmbeddedCluster implements AutoCloseable {
           "the Kafka listener is disabled; call kafka() on the builder");
     }
     return String.join(
-        ",", brokers.values().stream().map(b -> b.kafkaAddress().toString()).toList());
+        ",",
+        brokers.values().stream().map(b -> requireNonNull(b.kafkaAddress()).toString()).toList());
   }
 
   /** Returns the {@code host:port} address of a running broker. */
@@ -534,10 +543,10 @@ public final class EmbeddedCluster implements AutoCloseable {
    */
   public void powerLoss() throws IOException {
     List<Integer> running = List.copyOf(brokers.keySet());
-    running.forEach(id -> localDisks.get(id).cutPower());
+    running.forEach(id -> requireNonNull(localDisks.get(id)).cutPower());
     for (int id : running) {
       kill(id);
-      localDisks.get(id).discardUnsyncedBytes();
+      requireNonNull(localDisks.get(id)).discardUnsyncedBytes();
     }
     powerLosses++;
   }

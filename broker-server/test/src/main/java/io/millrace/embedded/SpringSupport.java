@@ -3,6 +3,7 @@ package io.millrace.embedded;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
+import org.jspecify.annotations.Nullable;
 import org.junit.jupiter.api.extension.ExtensionContext;
 import org.springframework.beans.factory.support.DefaultSingletonBeanRegistry;
 import org.springframework.context.ConfigurableApplicationContext;
@@ -49,7 +50,7 @@ final class SpringSupport implements ContextCustomizerFactory {
   }
 
   @Override
-  public ContextCustomizer createContextCustomizer(
+  public @Nullable ContextCustomizer createContextCustomizer(
       Class<?> test, List<ContextConfigurationAttributes> attributes) {
     var annotation = TestContextAnnotationUtils.findMergedAnnotation(test, EmbeddedMillrace.class);
     return annotation == null ? null : new Customizer(annotation);

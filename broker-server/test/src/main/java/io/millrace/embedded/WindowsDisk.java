@@ -17,6 +17,7 @@ import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.locks.Lock;
 import java.util.concurrent.locks.ReadWriteLock;
 import java.util.concurrent.locks.ReentrantReadWriteLock;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Gives a test broker the POSIX behavior of open files on a file system that lacks it. Thread-safe.
@@ -91,7 +92,7 @@ final class WindowsDisk extends LocalDisk {
    * Runs an action that removes {@code target} and moves {@code source}, unless that is null, into
    * its place. If the action fails, all handles keep their files.
    */
-  private void change(Path source, Path target, Action action) throws IOException {
+  private void change(@Nullable Path source, Path target, Action action) throws IOException {
     Map<Handle, Path> moved = new HashMap<>();
     Map<Handle, Path> copies = new HashMap<>();
     for (Handle handle : handles) {
@@ -198,7 +199,7 @@ final class WindowsDisk extends LocalDisk {
     }
 
     @Override
-    public FileChannel channelOrNull() {
+    public @Nullable FileChannel channelOrNull() {
       return null;
     }
 

@@ -1,5 +1,7 @@
 package io.millrace.transaction;
 
+import static java.util.Objects.requireNonNull;
+
 import io.millrace.broker.cluster.metadata.state.PartitionKey;
 import io.millrace.broker.common.FatalErrorHandler;
 import io.millrace.protocol.message.TransactionMarker;
@@ -126,7 +128,7 @@ final class MarkerSender {
 
   private void attemptEnded(Delivery delivery, PartitionKey partition, boolean succeeded) {
     Backlog backlog = backlogs.get(partition);
-    if (--backlog.inFlight > 0) {
+    if (--requireNonNull(backlog).inFlight > 0) {
       sharedInFlight--;
     }
     backlog.failing = !succeeded;

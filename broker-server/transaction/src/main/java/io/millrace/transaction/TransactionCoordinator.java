@@ -14,6 +14,7 @@ import static io.millrace.protocol.message.TransactionPhase.TRANSACTION_COMMITTE
 import static io.millrace.protocol.message.TransactionPhase.TRANSACTION_COMMITTING;
 import static io.millrace.protocol.message.TransactionPhase.TRANSACTION_EMPTY;
 import static io.millrace.protocol.message.TransactionPhase.TRANSACTION_OPEN;
+import static java.util.Objects.requireNonNull;
 import static java.util.concurrent.CompletableFuture.completedFuture;
 import static java.util.concurrent.CompletableFuture.failedFuture;
 
@@ -45,6 +46,7 @@ import java.util.function.LongUnaryOperator;
 import java.util.function.Supplier;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Decides the outcome of every transaction, for one term of the metadata leader.
@@ -134,7 +136,7 @@ public final class TransactionCoordinator {
   private static final class RequestQueue {
     CompletableFuture<?> last = completedFuture(null);
     int size;
-    Add joinable;
+    @Nullable Add joinable;
   }
 
   private final TransactionRegistry registry;
@@ -264,7 +266,7 @@ public final class TransactionCoordinator {
     boolean waits = queue != null;
     var result = enqueue(sender.getId(), () -> addNow(sender, added, mode));
     if (opens && waits && !result.isDone()) {
-      queue.joinable = new Add(sender, added, result);
+      requireNonNull(queue).joinable = new Add(sender, added, result);
     }
     return result;
   }

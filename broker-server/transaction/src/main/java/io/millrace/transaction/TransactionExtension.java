@@ -28,6 +28,7 @@ public final class TransactionExtension implements Extension {
           MEMORY_BYTES,
           "End open transactions, delete old records");
 
+  @SuppressWarnings("NullAway.Init") // Set before its first use.
   private TransactionService service;
 
   @Override

@@ -28,6 +28,7 @@ import java.util.TreeSet;
 import java.util.UUID;
 import java.util.concurrent.ConcurrentSkipListMap;
 import java.util.stream.Stream;
+import org.jspecify.annotations.Nullable;
 
 /**
  * The state of every transactional id. It is replicated in the metadata log, so each broker has a
@@ -122,7 +123,7 @@ public final class TransactionRegistry implements SecondStateMachine {
   }
 
   /** Returns the state of an id, or null if it is unknown. */
-  synchronized TransactionState get(String id) {
+  synchronized @Nullable TransactionState get(String id) {
     return byId.get(id);
   }
 

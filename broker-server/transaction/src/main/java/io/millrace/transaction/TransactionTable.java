@@ -1,5 +1,7 @@
 package io.millrace.transaction;
 
+import static java.util.Objects.requireNonNull;
+
 import io.millrace.broker.limit.Quota;
 import io.millrace.broker.log.AbortedOffsets;
 import io.millrace.broker.partition.message.GroupCommand;
@@ -21,6 +23,7 @@ import java.util.Set;
 import java.util.TreeMap;
 import java.util.function.Consumer;
 import java.util.function.Predicate;
+import org.jspecify.annotations.Nullable;
 
 /**
  * The transactions of one partition: which are open, which records they have written, and which
@@ -158,12 +161,12 @@ final class TransactionTable {
     return needed;
   }
 
-  private Open find(long producerId, int epoch) {
+  private @Nullable Open find(long producerId, int epoch) {
     Open open = openByProducer.get(producerId);
     return open != null && open.begin.getProducer().getEpoch() == epoch ? open : null;
   }
 
-  private Open find(TransactionRef transaction) {
+  private @Nullable Open find(TransactionRef transaction) {
     Open open = find(transaction.getProducerId(), transaction.getEpoch());
     long number = transaction.getNumber();
     return open != null
@@ -318,7 +321,7 @@ final class TransactionTable {
     List<StagedCommit> all = stagedByGroup.get(group);
     List<GroupCommand> committed = new ArrayList<>();
     int lastRewind = 0;
-    for (int i = 0; i < all.size(); i++) {
+    for (int i = 0; i < requireNonNull(all).size(); i++) {
       GroupCommand command = all.get(i).getCommand();
       if (commit && all.get(i).getNumber() == number) {
         committed.add(command);

@@ -13,6 +13,7 @@ import java.time.Duration;
 import java.util.Arrays;
 import java.util.List;
 import java.util.Properties;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Immutable settings of a {@link MillraceClient}.
@@ -142,10 +143,10 @@ public final class ClientConfig {
     private int maxFrameBytes = 128 << 20;
     private ErrorListener errorListener = error -> {};
     private boolean tls;
-    private Path trust;
-    private Path certificate;
-    private Path key;
-    private Credentials credentials;
+    private @Nullable Path trust;
+    private @Nullable Path certificate;
+    private @Nullable Path key;
+    private @Nullable Credentials credentials;
 
     private Builder(List<String> addresses) {
       bootstrap =

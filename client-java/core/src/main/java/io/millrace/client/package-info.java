@@ -6,4 +6,7 @@
  * {@code serialization}, {@code errors} and {@code io.millrace.common}. The {@code internal}
  * packages may change without notice.
  */
+@NullMarked
 package io.millrace.client;
+
+import org.jspecify.annotations.NullMarked;

@@ -1,5 +1,7 @@
 package io.millrace.inspect;
 
+import static java.util.Objects.requireNonNull;
+
 import io.millrace.client.admin.Admin;
 import io.millrace.client.admin.ClusterDescription;
 import io.millrace.client.internal.util.Futures;
@@ -30,6 +32,7 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
+import org.jspecify.annotations.Nullable;
 
 /** The state of a cluster, assembled from one round of responses. Immutable. */
 public final class ClusterHealth {
@@ -64,7 +67,7 @@ public final class ClusterHealth {
       Map<Integer, BrokerStatusResponse> statuses,
       Map<Integer, MetadataResponse> metadataByBroker,
       Map<Integer, String> errors,
-      ClusterHealth baseline) {
+      @Nullable ClusterHealth baseline) {
     this.brokers = brokers;
     this.statuses = statuses;
     this.metadataByBroker = metadataByBroker;
@@ -87,7 +90,7 @@ public final class ClusterHealth {
 
   /** Queries all running brokers at once. A failed request becomes that broker's problem. */
   public static CompletableFuture<ClusterHealth> probe(
-      Admin admin, List<Broker> brokers, ClusterHealth baseline) {
+      Admin admin, List<Broker> brokers, @Nullable ClusterHealth baseline) {
     var statusCalls = new HashMap<Integer, CompletableFuture<BrokerStatusResponse>>();
     var metadataCalls = new HashMap<Integer, CompletableFuture<MetadataResponse>>();
     for (Broker broker : brokers) {
@@ -115,7 +118,7 @@ public final class ClusterHealth {
       try {
         responses.put(call.getKey(), call.getValue().join());
       } catch (CompletionException e) {
-        errors.putIfAbsent(call.getKey(), e.getCause().getMessage());
+        errors.putIfAbsent(call.getKey(), requireNonNull(e.getCause()).getMessage());
       }
     }
     return responses;
@@ -188,7 +191,7 @@ public final class ClusterHealth {
   }
 
   /** Returns the version that a broker runs or has last run, or null if that is unknown. */
-  public String version(int broker) {
+  public @Nullable String version(int broker) {
     return status(broker)
         .map(BrokerStatusResponse::getVersion)
         .or(() -> registration(broker).map(BrokerInfo::getVersion))
@@ -196,7 +199,7 @@ public final class ClusterHealth {
   }
 
   /** Returns a broker's rack, or null. */
-  public String rack(int broker) {
+  public @Nullable String rack(int broker) {
     return registration(broker)
         .map(BrokerInfo::getRack)
         .filter(rack -> !rack.isEmpty())
@@ -210,7 +213,7 @@ public final class ClusterHealth {
   public List<Fault> faults() {
     var faults = new ArrayList<Fault>();
     for (int broker : statuses.keySet()) {
-      for (PeerFaults link : statuses.get(broker).getNetworkFaultsList()) {
+      for (PeerFaults link : requireNonNull(statuses.get(broker)).getNetworkFaultsList()) {
         faults.add(new Fault(broker, broker, link.getBrokerId(), link.getTo()));
         faults.add(new Fault(broker, link.getBrokerId(), broker, link.getFrom()));
       }
@@ -281,7 +284,7 @@ public final class ClusterHealth {
       case RUNNING ->
           Optional.ofNullable(errors.get(id))
               .or(() -> connectivityProblem(id))
-              .or(() -> diskProblem(statuses.get(id).getDisk()))
+              .or(() -> diskProblem(requireNonNull(statuses.get(id)).getDisk()))
               .or(() -> registrationProblem(id));
     };
   }
@@ -304,7 +307,8 @@ public final class ClusterHealth {
 
   private List<Integer> peersThatCannotReach(int broker) {
     return statuses.keySet().stream()
-        .filter(peer -> statuses.get(peer).getUnreachablePeersList().contains(broker))
+        .filter(
+            peer -> requireNonNull(statuses.get(peer)).getUnreachablePeersList().contains(broker))
         .toList();
   }
 
@@ -322,7 +326,8 @@ public final class ClusterHealth {
 
   private Optional<String> registrationProblem(int broker) {
     BrokerInfo info = registration(broker).orElse(null);
-    if (info == null || !info.getIncarnation().equals(statuses.get(broker).getIncarnation())) {
+    if (info == null
+        || !info.getIncarnation().equals(requireNonNull(statuses.get(broker)).getIncarnation())) {
       return Optional.of("has not registered with the cluster; check its log");
     }
     return info.getDraining() && !isDrained(info)
@@ -347,7 +352,7 @@ public final class ClusterHealth {
     for (int id : metadataByBroker.keySet()) {
       MetadataResponse known = metadataByBroker.get(id);
       var missing = new TreeSet<>(statuses.keySet());
-      known.getBrokersList().stream()
+      requireNonNull(known).getBrokersList().stream()
           .filter(peer -> peer.getReachable() || peer.getId() == id)
           .forEach(peer -> missing.remove(peer.getId()));
       if (known.getMetadataLeader() == 0) {

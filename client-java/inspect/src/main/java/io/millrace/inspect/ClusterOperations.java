@@ -1,5 +1,7 @@
 package io.millrace.inspect;
 
+import static java.util.Objects.requireNonNull;
+
 import com.google.protobuf.ByteString;
 import com.google.protobuf.Message;
 import io.millrace.client.admin.Admin;
@@ -222,7 +224,7 @@ public final class ClusterOperations {
             .requests()
             .toLeaders(
                 format, List.of(partition), context.newDeadline(), (tp, id) -> entry.apply(id));
-    return context.callbacks().deliver(results.get(partition));
+    return context.callbacks().deliver(requireNonNull(results.get(partition)));
   }
 
   /** Sends any request to the coordinator. */
@@ -338,6 +340,6 @@ public final class ClusterOperations {
           ErrorCode.UNREACHABLE,
           "no broker has id " + id + "; the ids are " + new TreeSet<>(view.brokers().keySet()));
     }
-    return view.broker(id);
+    return requireNonNull(view.broker(id));
   }
 }

@@ -6,6 +6,7 @@ import io.millrace.client.admin.ProcessedRange;
 import io.millrace.common.DeadLetterNames;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Finds dead letters. A dead letter is <i>open</i> until it is redriven or purged. The methods take
@@ -28,12 +29,13 @@ public final class DeadLetterTopics {
   }
 
   /** Returns the offset below which no record is open. */
-  public static long firstOpen(long logStartOffset, CommittedOffset mark) {
+  public static long firstOpen(long logStartOffset, @Nullable CommittedOffset mark) {
     return mark == null ? logStartOffset : Math.max(logStartOffset, mark.offset());
   }
 
   /** Counts offsets, so aborted records count as open until a redrive or purge passes them. */
-  public static long countOpen(long logStartOffset, long highWatermark, CommittedOffset mark) {
+  public static long countOpen(
+      long logStartOffset, long highWatermark, @Nullable CommittedOffset mark) {
     long from = firstOpen(logStartOffset, mark);
     long open = Math.max(0, highWatermark - from);
     if (mark != null) {

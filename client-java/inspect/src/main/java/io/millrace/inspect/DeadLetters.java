@@ -2,6 +2,7 @@ package io.millrace.inspect;
 
 import static io.millrace.inspect.DeadLetterTopics.PROGRESS_GROUP;
 import static io.millrace.inspect.DeadLetterTopics.SUFFIX;
+import static java.util.Objects.requireNonNull;
 
 import io.millrace.client.MillraceClient;
 import io.millrace.client.admin.Admin;
@@ -26,6 +27,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.concurrent.atomic.AtomicLong;
 import java.util.stream.LongStream;
+import org.jspecify.annotations.Nullable;
 
 /**
  * A snapshot of a dead-letter topic. A dead letter is <i>open</i> until it is redriven or purged.
@@ -49,7 +51,7 @@ public final class DeadLetters {
    * @param maxDecodedBytes the heap that one record may take. A larger one ends the scan with an
    *     error.
    */
-  public record Selection(String keyOrNull, long maxRecords, long maxDecodedBytes) {
+  public record Selection(@Nullable String keyOrNull, long maxRecords, long maxDecodedBytes) {
     public static final long ALL = Long.MAX_VALUE;
 
     public Selection(String keyOrNull, long maxRecords) {
@@ -103,7 +105,7 @@ public final class DeadLetters {
       throws InterruptedException {
     Map<TopicPartition, OffsetAndTime> found =
         Calls.await(admin.listOffsets(partitions, spec), timeout);
-    partitions.forEach(tp -> into.put(tp, found.get(tp).offset()));
+    partitions.forEach(tp -> into.put(tp, requireNonNull(found.get(tp)).offset()));
   }
 
   public String topic() {
@@ -116,18 +118,23 @@ public final class DeadLetters {
 
   /** Returns the number of records in the topic, including marked ones. */
   public long stored() {
-    return partitions.stream().mapToLong(tp -> ends.get(tp) - starts.get(tp)).sum();
+    return partitions.stream()
+        .mapToLong(tp -> requireNonNull(ends.get(tp)) - requireNonNull(starts.get(tp)))
+        .sum();
   }
 
   /** Returns the number of records that are neither redriven nor purged. */
   public long open() {
     return partitions.stream()
-        .mapToLong(tp -> DeadLetterTopics.countOpen(starts.get(tp), ends.get(tp), marks.get(tp)))
+        .mapToLong(
+            tp ->
+                DeadLetterTopics.countOpen(
+                    requireNonNull(starts.get(tp)), requireNonNull(ends.get(tp)), marks.get(tp)))
         .sum();
   }
 
   public long end(TopicPartition partition) {
-    return ends.get(partition);
+    return requireNonNull(ends.get(partition));
   }
 
   /** Receives dead letters until it returns false. */
@@ -143,7 +150,7 @@ public final class DeadLetters {
     long left = selection.maxRecords();
     Map<TopicPartition, Long> from = new LinkedHashMap<>();
     for (TopicPartition tp : partitions) {
-      from.put(tp, DeadLetterTopics.firstOpen(starts.get(tp), marks.get(tp)));
+      from.put(tp, DeadLetterTopics.firstOpen(requireNonNull(starts.get(tp)), marks.get(tp)));
     }
     Map<TopicPartition, Long> next = new LinkedHashMap<>(from);
     try (var scanner =
@@ -152,7 +159,7 @@ public final class DeadLetters {
       for (var batch = scanner.next(timeout); batch != null; batch = scanner.next(timeout)) {
         TopicPartition tp = batch.topicPartition();
         long batchEnd = BatchHeader.nextOffset(ByteBuffer.wrap(batch.value()), 0);
-        while (next.get(tp) < batchEnd) {
+        while (requireNonNull(next.get(tp)) < batchEnd) {
           var chunk = decodeOpen(batch, next.get(tp), selection);
           if (chunk.isEmpty()) {
             break;
@@ -166,7 +173,7 @@ public final class DeadLetters {
         }
       }
     }
-    next.forEach((tp, first) -> marker.addGap(tp, first, ends.get(tp)));
+    next.forEach((tp, first) -> marker.addGap(tp, first, requireNonNull(ends.get(tp))));
   }
 
   /** Decodes about {@link #CHUNK_BYTES} of a batch's open records, from an offset on. */
@@ -177,7 +184,7 @@ public final class DeadLetters {
     var chunkBytes = new AtomicLong();
     Batches.forEach(
         batch,
-        ends.get(tp),
+        requireNonNull(ends.get(tp)),
         record -> {
           if (record.offset() < from || !isOpen(tp, record.offset())) {
             return true;
@@ -246,7 +253,7 @@ public final class DeadLetters {
       }
       List<ProcessedRange> ranges = pending.getOrDefault(tp, List.of());
       CommittedOffset mark = marks.get(tp);
-      if (first == starts.get(tp)
+      if (first == requireNonNull(starts.get(tp))
           || (mark != null && mark.isProcessed(first - 1))
           || (!ranges.isEmpty() && ranges.get(ranges.size() - 1).end() == first)) {
         append(pending.computeIfAbsent(tp, p -> new ArrayList<>()), first, end);
@@ -265,7 +272,10 @@ public final class DeadLetters {
     /** Removes the ranges that adjoin the committed offset and returns the new committed offset. */
     private long dropBelow(TopicPartition tp, List<ProcessedRange> ranges) {
       CommittedOffset mark = marks.get(tp);
-      long below = mark == null ? starts.get(tp) : Math.max(starts.get(tp), mark.offset());
+      long below =
+          mark == null
+              ? requireNonNull(starts.get(tp))
+              : Math.max(requireNonNull(starts.get(tp)), mark.offset());
       while (!ranges.isEmpty() && ranges.get(0).first() <= below) {
         below = Math.max(below, ranges.remove(0).end());
       }
@@ -286,7 +296,7 @@ public final class DeadLetters {
 
   /** Verifies a commit. A broker that is out of group memory drops ranges without an error. */
   static void requireMarked(
-      TopicPartition tp, List<ProcessedRange> ranges, CommittedOffset markOrNull) {
+      TopicPartition tp, List<ProcessedRange> ranges, @Nullable CommittedOffset markOrNull) {
     long lost =
         ranges.stream()
             .flatMapToLong(range -> LongStream.range(range.first(), range.end()))

@@ -1,5 +1,7 @@
 package io.millrace.inspect;
 
+import static java.util.Objects.requireNonNull;
+
 import com.google.protobuf.BytesValue;
 import com.google.protobuf.InvalidProtocolBufferException;
 import io.millrace.client.admin.Admin;
@@ -16,6 +18,7 @@ import java.util.Comparator;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.CompletableFuture;
+import org.jspecify.annotations.Nullable;
 
 /**
  * A planned reset of a consumer group in one topic, for the command line and the console.
@@ -39,8 +42,8 @@ public record GroupReset(String group, String topic, List<Change> changes, Strin
       String group,
       String topic,
       int partition,
-      Long previous,
-      Long committed,
+      @Nullable Long previous,
+      @Nullable Long committed,
       long skipped,
       long repeated) {}
 
@@ -54,7 +57,7 @@ public record GroupReset(String group, String topic, List<Change> changes, Strin
                 position
                     .addOffsetsBuilder()
                     .setPartition(each.partition())
-                    .setOffset(offsets.get(each)));
+                    .setOffset(requireNonNull(offsets.get(each))));
     return encode(position);
   }
 
@@ -79,7 +82,7 @@ public record GroupReset(String group, String topic, List<Change> changes, Strin
       Offsets.checkAtMost(
           new TopicPartition(topic, target.getPartition()),
           target.getOffset(),
-          old.getHighWatermark());
+          requireNonNull(old).getHighWatermark());
       // A Kafka client can commit any number, but a reset accepts only offsets of the log.
       var back =
           from.addOffsetsBuilder()

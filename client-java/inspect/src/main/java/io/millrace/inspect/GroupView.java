@@ -13,6 +13,7 @@ import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Objects;
+import org.jspecify.annotations.Nullable;
 
 /**
  * A consumer group as operators see it. In all parts of this view, null means unknown or none.
@@ -22,7 +23,7 @@ import java.util.Objects;
  */
 public record GroupView(
     GroupAdmin.State state,
-    String protocol,
+    @Nullable String protocol,
     long epoch,
     String assignor,
     List<Member> members,
@@ -33,7 +34,7 @@ public record GroupView(
   /** A member. {@code reasons} explains why it is idle or in trouble. */
   public record Member(
       String member,
-      String instance,
+      @Nullable String instance,
       String client,
       String host,
       long heartbeatAgeMillis,
@@ -43,7 +44,12 @@ public record GroupView(
 
   /** What a member reports about a record or partition that it is stuck on. */
   public record Note(
-      String member, Integer partition, Long offset, String key, long sinceMillis, String note) {}
+      String member,
+      @Nullable Integer partition,
+      @Nullable Long offset,
+      @Nullable String key,
+      long sinceMillis,
+      String note) {}
 
   /**
    * The group's progress in one partition. {@code reasons} explains its lag.
@@ -54,15 +60,15 @@ public record GroupView(
   public record Partition(
       String topic,
       int partition,
-      Long committed,
+      @Nullable Long committed,
       long processedAbove,
       long logStartOffset,
-      Long highWatermark,
-      Long lagRecords,
-      Long lagMillis,
+      @Nullable Long highWatermark,
+      @Nullable Long lagRecords,
+      @Nullable Long lagMillis,
       long recordsLost,
-      Long retentionLeftMillis,
-      String holder,
+      @Nullable Long retentionLeftMillis,
+      @Nullable String holder,
       long claimEpoch,
       List<String> reasons) {}
 
@@ -144,7 +150,7 @@ public record GroupView(
         reasons);
   }
 
-  private static String orNull(String text) {
+  private static @Nullable String orNull(String text) {
     return text.isEmpty() ? null : text;
   }
 }

@@ -1,5 +1,7 @@
 package io.millrace.inspect;
 
+import static java.util.Objects.requireNonNull;
+
 import io.millrace.client.MillraceClient;
 import io.millrace.client.consumer.DataLossPolicy;
 import io.millrace.common.TopicPartition;
@@ -91,7 +93,7 @@ public final class LastRecords {
     Map<TopicPartition, Long> to = new HashMap<>();
     tails.forEach(
         (partition, tail) -> {
-          if (tail.stamps.isEmpty() && tail.unreadEnd > starts.get(partition)) {
+          if (tail.stamps.isEmpty() && tail.unreadEnd > requireNonNull(starts.get(partition))) {
             to.put(partition, tail.unreadEnd);
             tail.unreadEnd = Math.max(starts.get(partition), tail.unreadEnd - tail.window);
             tail.window *= 2;
@@ -106,7 +108,9 @@ public final class LastRecords {
             Batches.reader(client, MAX_WINDOW_RECORDS, DataLossPolicy.SKIP), from, to)) {
       for (var batch = scanner.next(timeout); batch != null; batch = scanner.next(timeout)) {
         Batches.forEach(
-            batch, to.get(batch.topicPartition()), tails.get(batch.topicPartition())::add);
+            batch,
+            requireNonNull(to.get(batch.topicPartition())),
+            requireNonNull(tails.get(batch.topicPartition()))::add);
       }
     }
     return true;

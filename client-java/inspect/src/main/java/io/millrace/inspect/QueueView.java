@@ -5,6 +5,7 @@ import io.millrace.client.admin.QueueSpec;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
+import org.jspecify.annotations.Nullable;
 
 /**
  * A queue as operators see it.
@@ -16,8 +17,8 @@ import java.util.Map;
 public record QueueView(
     String name,
     QueueSpec spec,
-    QueueAdmin.Counts counts,
-    Long unfinished,
+    QueueAdmin.@Nullable Counts counts,
+    @Nullable Long unfinished,
     List<Partition> partitions,
     List<DeadRecord> dead,
     Map<String, Long> consumers,

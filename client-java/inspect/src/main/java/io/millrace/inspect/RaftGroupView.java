@@ -1,5 +1,7 @@
 package io.millrace.inspect;
 
+import static java.util.Objects.requireNonNull;
+
 import io.millrace.protocol.message.ReplicaHealth;
 import io.millrace.protocol.message.ReplicaInfo;
 import io.millrace.protocol.message.ReplicaMembership;
@@ -16,6 +18,7 @@ import java.util.TreeSet;
 import java.util.UUID;
 import java.util.function.ToLongFunction;
 import java.util.stream.Collectors;
+import org.jspecify.annotations.Nullable;
 
 /** Compares the replicas of a partition, or of the metadata group, with their assignment. */
 public final class RaftGroupView {
@@ -28,7 +31,7 @@ public final class RaftGroupView {
   private final int partition;
   private final List<ReplicaInfo> assignment = new ArrayList<>();
   private final Map<Integer, ReplicaStatus> replicas = new TreeMap<>();
-  private Integer leaderId;
+  private @Nullable Integer leaderId;
 
   RaftGroupView(String topic, int partition) {
     this.topic = topic;
@@ -64,7 +67,7 @@ public final class RaftGroupView {
   }
 
   /** Returns the leader's broker id, or null if there is no leader. */
-  public Integer leaderId() {
+  public @Nullable Integer leaderId() {
     return leaderId;
   }
 
@@ -103,7 +106,7 @@ public final class RaftGroupView {
     return brokers().stream().map(replicas::get).map(this::lag).toList();
   }
 
-  private Long lag(ReplicaStatus replica) {
+  private @Nullable Long lag(ReplicaStatus replica) {
     if (replica == null || leaderId == null) {
       return null;
     }
@@ -249,7 +252,7 @@ public final class RaftGroupView {
   }
 
   /** Returns null if the replica is healthy. */
-  private String replicaProblem(ReplicaStatus replica, ReplicaStatus leader) {
+  private @Nullable String replicaProblem(ReplicaStatus replica, @Nullable ReplicaStatus leader) {
     String reason = replica.getReason().isEmpty() ? "" : " (" + replica.getReason() + ")";
     if (replica.getHealth() != ReplicaHealth.HEALTH_OK) {
       String resync = replica.hasResync() ? ", resync: " + describe(replica.getResync()) : "";
@@ -261,7 +264,7 @@ public final class RaftGroupView {
     if (leader == null || replica.equals(leader)) {
       return null;
     }
-    if (replica.getTerm() != leader.getTerm() || replica.getLeader() != leaderId) {
+    if (replica.getTerm() != leader.getTerm() || replica.getLeader() != requireNonNull(leaderId)) {
       return "does not follow the leader";
     }
     boolean knowsVoters =

@@ -1,5 +1,7 @@
 package io.millrace.inspect;
 
+import static java.util.Objects.requireNonNull;
+
 import io.millrace.client.MillraceClient;
 import io.millrace.client.consumer.ConsumerRecord;
 import io.millrace.client.consumer.DataLossPolicy;
@@ -59,7 +61,10 @@ public final class RecordScanner implements AutoCloseable {
 
   private static ReaderConfig config(
       Map<TopicPartition, Long> starts, Map<TopicPartition, Long> ends, DataLossPolicy onDataLoss) {
-    long total = starts.keySet().stream().mapToLong(tp -> ends.get(tp) - starts.get(tp)).sum();
+    long total =
+        starts.keySet().stream()
+            .mapToLong(tp -> requireNonNull(ends.get(tp)) - requireNonNull(starts.get(tp)))
+            .sum();
     int prefetch = (int) Math.max(1, Math.min(total, MAX_PREFETCH));
     return ReaderConfig.builder().prefetch(prefetch).dataLossPolicy(onDataLoss).build();
   }
@@ -93,7 +98,8 @@ public final class RecordScanner implements AutoCloseable {
         && System.nanoTime() - start < timeout.toNanos()
         && !Thread.currentThread().isInterrupted()) {
       polled.addAll(reader.poll(POLL_TIMEOUT));
-      polled.removeIf(record -> record.offset() >= ends.get(record.topicPartition()));
+      polled.removeIf(
+          record -> record.offset() >= requireNonNull(ends.get(record.topicPartition())));
       unassignFinished();
     }
     return polled.poll();
@@ -106,7 +112,9 @@ public final class RecordScanner implements AutoCloseable {
 
   private void unassignFinished() {
     reader.assign(
-        reader.assignment().stream().filter(tp -> reader.position(tp) < ends.get(tp)).toList());
+        reader.assignment().stream()
+            .filter(tp -> reader.position(tp) < requireNonNull(ends.get(tp)))
+            .toList());
   }
 
   @Override

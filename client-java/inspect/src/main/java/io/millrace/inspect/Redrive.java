@@ -29,6 +29,7 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Set;
 import java.util.TreeSet;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Sends dead letters back for processing.
@@ -91,7 +92,10 @@ public final class Redrive {
   private final String run = MessageIds.next().toString();
   private final Set<String> targets = new TreeSet<>();
   private final Set<String> groups = new TreeSet<>();
+
+  @SuppressWarnings("NullAway.Init") // Set before its first use.
   private Reader<byte[], byte[]> watch;
+
   private long sent;
   private long returned;
   private long skipped;
@@ -159,7 +163,8 @@ public final class Redrive {
    * Sends one dead letter back. Returns null on success, or else what is wrong with this record. A
    * failure that the next record would have too is thrown.
    */
-  private String send(Producer<byte[], byte[]> producer, ConsumerRecord<byte[], byte[]> letter)
+  private @Nullable String send(
+      Producer<byte[], byte[]> producer, ConsumerRecord<byte[], byte[]> letter)
       throws InterruptedException {
     if (isForged(letter)) {
       return "its headers name another topic or group, so it may be forged";

@@ -108,7 +108,9 @@ public final class IdempotentHandler {
     if (e instanceof SQLTransientConnectionException || state.matches("08...|53300|57P..")) {
       return new PostponedException("the database is unavailable: " + e.getMessage());
     }
-    return state.startsWith("40") ? new RetryableFailureException(e.getMessage(), e) : e;
+    return state.startsWith("40")
+        ? new RetryableFailureException(String.valueOf(e.getMessage()), e)
+        : e;
   }
 
   /**

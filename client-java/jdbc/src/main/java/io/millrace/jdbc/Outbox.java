@@ -19,6 +19,7 @@ import java.util.Objects;
 import java.util.UUID;
 import java.util.concurrent.ThreadLocalRandom;
 import javax.sql.DataSource;
+import org.jspecify.annotations.Nullable;
 
 /**
  * A table of records that are published if, and only if, the transaction that added them commits.
@@ -54,7 +55,7 @@ public final class Outbox {
    *
    * @param key the key decoded as UTF-8, or null
    */
-  public record Failure(long id, String topic, String key, int attempts, String error) {}
+  public record Failure(long id, String topic, @Nullable String key, int attempts, String error) {}
 
   private final DataSource dataSource;
 
@@ -139,7 +140,7 @@ public final class Outbox {
     return (int) size;
   }
 
-  private static long length(byte[] bytes) {
+  private static long length(byte @Nullable [] bytes) {
     return bytes == null ? 0 : bytes.length;
   }
 

@@ -9,6 +9,7 @@ import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import javax.sql.DataSource;
+import org.jspecify.annotations.Nullable;
 
 /** JDBC boilerplate and argument checks. */
 final class Sql {
@@ -32,7 +33,8 @@ final class Sql {
   }
 
   /** Runs a statement and returns its update count. */
-  static int execute(Connection connection, String sql, Object... parameters) throws SQLException {
+  static int execute(Connection connection, String sql, @Nullable Object... parameters)
+      throws SQLException {
     try (PreparedStatement statement = connection.prepareStatement(sql)) {
       run(statement, parameters);
       return statement.getUpdateCount();
@@ -41,7 +43,7 @@ final class Sql {
 
   /** Runs one or more queries and returns the rows of the last one. */
   static <T> List<T> query(
-      Connection connection, String sql, RowMapper<T> mapper, Object... parameters)
+      Connection connection, String sql, RowMapper<T> mapper, @Nullable Object... parameters)
       throws SQLException {
     try (PreparedStatement statement = connection.prepareStatement(sql)) {
       run(statement, parameters);

@@ -16,4 +16,7 @@
  * <p>A method that takes a {@code Connection} joins the caller's transaction, and never commits,
  * rolls back or closes it. {@link io.millrace.jdbc.Schema} creates the tables.
  */
+@NullMarked
 package io.millrace.jdbc;
+
+import org.jspecify.annotations.NullMarked;

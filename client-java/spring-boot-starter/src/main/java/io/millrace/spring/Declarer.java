@@ -1,5 +1,7 @@
 package io.millrace.spring;
 
+import static java.util.Objects.requireNonNull;
+
 import io.millrace.client.MillraceClient;
 import io.millrace.client.admin.QueueSpec;
 import io.millrace.client.admin.TopicSpec;
@@ -73,7 +75,7 @@ final class Declarer {
     } catch (InterruptedException e) {
       mayStart.complete(null);
     } catch (RuntimeException e) {
-      lastError = e.getMessage();
+      lastError = String.valueOf(e.getMessage());
       LOG.error("A declaration has failed, so the listeners cannot run: {}", lastError);
       mayStart.completeExceptionally(e);
       conflicted.complete(null);
@@ -88,7 +90,7 @@ final class Declarer {
       if (e.getCause() instanceof DeclarationConflictException conflict) {
         throw conflict;
       }
-      lastError = e.getCause().getMessage();
+      lastError = String.valueOf(requireNonNull(e.getCause()).getMessage());
       LOG.warn("Failed to declare {}; will retry: {}", declaration.name, lastError);
       if (e.getCause() instanceof MillraceException failure && failure.retriable()) {
         mayStart.complete(null); // Each of the others would take a request timeout too.

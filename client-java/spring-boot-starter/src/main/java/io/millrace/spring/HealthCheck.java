@@ -1,5 +1,7 @@
 package io.millrace.spring;
 
+import static java.util.Objects.requireNonNull;
+
 import io.millrace.client.MillraceClient;
 import io.millrace.client.admin.Admin;
 import io.millrace.client.admin.ClusterDescription;
@@ -29,7 +31,7 @@ record HealthCheck(String status, Map<String, Object> details) {
     try {
       problems.addAll(askBrokers(client.admin(), listeners.declaredTopics()));
     } catch (ExecutionException e) {
-      problems.add(e.getCause().getMessage());
+      problems.add(requireNonNull(e.getCause()).getMessage());
     } catch (TimeoutException e) {
       problems.add("no broker responded within " + TIMEOUT_SECONDS + " s");
     } catch (InterruptedException e) {

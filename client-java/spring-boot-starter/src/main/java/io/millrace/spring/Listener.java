@@ -1,10 +1,14 @@
 package io.millrace.spring;
 
+import static java.util.Objects.requireNonNull;
+
+import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.millrace.client.consumer.SubscriptionControl;
 import io.millrace.common.MillraceException;
 import java.time.Duration;
 import java.util.Optional;
 import java.util.function.Supplier;
+import org.jspecify.annotations.Nullable;
 
 /** Controls one annotated method. Get it from {@link Listeners}. Thread-safe. */
 public final class Listener {
@@ -31,10 +35,15 @@ public final class Listener {
   private final Supplier<SubscriptionControl> subscribe;
   private final EndAction afterEnd;
 
-  // Guarded by this. The subscription is null unless the listener is running or paused.
+  // The subscription is null unless the listener is running or paused.
+  @GuardedBy("this")
   private State state = State.STOPPED;
-  private SubscriptionControl subscription;
-  private String failure;
+
+  @GuardedBy("this")
+  private @Nullable SubscriptionControl subscription;
+
+  @GuardedBy("this")
+  private @Nullable String failure;
 
   Listener(
       String id, boolean autoStartup, Supplier<SubscriptionControl> subscribe, EndAction afterEnd) {
@@ -103,7 +112,7 @@ public final class Listener {
    */
   public synchronized void pause() {
     if (state == State.RUNNING) {
-      subscription.pause();
+      requireNonNull(subscription).pause();
       state = State.PAUSED;
     }
   }
@@ -111,7 +120,7 @@ public final class Listener {
   /** Reverses {@link #pause}. */
   public synchronized void resume() {
     if (state == State.PAUSED) {
-      subscription.resume();
+      requireNonNull(subscription).resume();
       state = State.RUNNING;
     }
   }
@@ -120,7 +129,7 @@ public final class Listener {
   public synchronized Optional<String> problem() {
     return switch (state) {
       case STOPPED, PAUSED -> Optional.empty();
-      case RUNNING -> subscription.problem().map(problem -> id + ": " + problem);
+      case RUNNING -> requireNonNull(subscription).problem().map(problem -> id + ": " + problem);
       case FAILED -> Optional.of(id + " has stopped: " + failure);
     };
   }

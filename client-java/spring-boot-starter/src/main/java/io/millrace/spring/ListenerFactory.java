@@ -30,6 +30,7 @@ import java.util.concurrent.Executor;
 import java.util.function.BiFunction;
 import java.util.function.Function;
 import java.util.function.Supplier;
+import org.jspecify.annotations.Nullable;
 import org.springframework.aop.framework.AopProxyUtils;
 import org.springframework.aop.framework.autoproxy.AutoProxyUtils;
 import org.springframework.aop.scope.ScopedProxyUtils;
@@ -104,7 +105,7 @@ final class ListenerFactory {
    * it yet. A JDK proxy has only the interfaces of that class, so searching the proxy would find no
    * listener, and the application would start without consuming.
    */
-  private Class<?> classBehindProxies(String bean) {
+  private @Nullable Class<?> classBehindProxies(String bean) {
     String scopedTarget = ScopedProxyUtils.getTargetBeanName(bean);
     Class<?> type =
         AutoProxyUtils.determineTargetClass(
@@ -283,9 +284,11 @@ final class ListenerFactory {
   }
 
   @SuppressWarnings("unchecked") // The annotations document the type of the bean.
-  private Optional<Function<Throwable, FailureKind>> classifier(String bean) {
+  private Optional<Function<Throwable, @Nullable FailureKind>> classifier(String bean) {
     return optional(bean)
-        .map(name -> (Function<Throwable, FailureKind>) context.getBean(name, Function.class));
+        .map(
+            name ->
+                (Function<Throwable, @Nullable FailureKind>) context.getBean(name, Function.class));
   }
 
   private Optional<String> optional(String attribute) {

@@ -11,6 +11,7 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.CompletionStage;
 import java.util.function.Function;
+import org.jspecify.annotations.Nullable;
 import org.springframework.aop.support.AopUtils;
 import org.springframework.core.KotlinDetector;
 import org.springframework.core.ResolvableType;
@@ -89,7 +90,7 @@ final class ListenerMethod {
   }
 
   /** Returns the method's stage, or null if it has none. Throws what the method throws. */
-  CompletionStage<?> invoke(Object record, Object value) throws Exception {
+  CompletionStage<?> invoke(Object record, @Nullable Object value) throws Exception {
     return call(takesRecord ? record : value);
   }
 
@@ -98,7 +99,7 @@ final class ListenerMethod {
     call(new ArrayList<>(takesRecord ? records : records.stream().map(valueOf).toList()));
   }
 
-  private CompletionStage<?> call(Object argument) throws Exception {
+  private CompletionStage<?> call(@Nullable Object argument) throws Exception {
     try {
       return (CompletionStage<?>) method.invoke(bean, argument);
     } catch (InvocationTargetException e) {

@@ -9,6 +9,7 @@ import java.time.Duration;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Executor;
+import org.jspecify.annotations.Nullable;
 import org.springframework.context.ConfigurableApplicationContext;
 import org.springframework.context.SmartLifecycle;
 
@@ -33,8 +34,8 @@ public final class Listeners implements SmartLifecycle {
   private final MillraceClient client;
   private final ListenerFactory factory;
   private final ShutdownBudget shutdown;
-  private final WorkerExit exit; // Null unless the application is a worker.
-  private volatile Declarer declarer; // Null before the first start.
+  private final @Nullable WorkerExit exit; // Null unless the application is a worker.
+  private volatile @Nullable Declarer declarer; // Null before the first start.
   private volatile List<Listener> listeners = List.of();
   private volatile boolean running;
 

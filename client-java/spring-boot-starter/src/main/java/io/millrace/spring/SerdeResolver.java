@@ -11,6 +11,7 @@ import java.util.Map;
 import java.util.Optional;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.stream.Stream;
+import org.jspecify.annotations.Nullable;
 import org.springframework.context.ApplicationContext;
 import org.springframework.core.ParameterizedTypeReference;
 import org.springframework.core.ResolvableType;
@@ -39,17 +40,18 @@ final class SerdeResolver {
   Serde<Object> writer() {
     return new Serde<>() {
       @Override
-      public byte[] serialize(String topic, List<Header> headers, Object value) {
+      public byte @Nullable [] serialize(
+          String topic, List<Header> headers, @Nullable Object value) {
         return writerOf(value).serialize(topic, headers, value);
       }
 
       @Override
-      public byte[] serialize(Object value) {
+      public byte @Nullable [] serialize(@Nullable Object value) {
         return writerOf(value).serialize(value);
       }
 
       @Override
-      public Object deserialize(byte[] bytes) {
+      public @Nullable Object deserialize(byte @Nullable [] bytes) {
         return bytes;
       }
     };
@@ -63,7 +65,7 @@ final class SerdeResolver {
     return value instanceof ByteBuffer ? ByteBuffer.class : value.getClass();
   }
 
-  private Serde<Object> writerOf(Object value) {
+  private Serde<Object> writerOf(@Nullable Object value) {
     Class<?> type = value == null ? byte[].class : typeOf(value);
     return writers.computeIfAbsent(type, key -> find(ResolvableType.forClass(type), false));
   }

@@ -1,5 +1,7 @@
 package io.millrace.spring;
 
+import static java.util.Objects.requireNonNull;
+
 import io.millrace.client.MillraceClient;
 import io.millrace.client.consumer.GroupMember;
 import io.millrace.client.producer.Producer;
@@ -8,6 +10,7 @@ import io.millrace.client.queue.QueueMember;
 import java.time.Duration;
 import java.util.concurrent.atomic.AtomicLong;
 import java.util.function.Consumer;
+import org.jspecify.annotations.Nullable;
 import org.springframework.beans.factory.config.ConfigurableListableBeanFactory;
 import org.springframework.beans.factory.config.DestructionAwareBeanPostProcessor;
 
@@ -57,7 +60,7 @@ final class ShutdownBudget implements DestructionAwareBeanPostProcessor {
   public void postProcessBeforeDestruction(Object bean, String name) {
     if (closesWithContext(name)) {
       long remaining = Math.max(MIN_CLOSE_NANOS, timeout.toNanos() - spentNanos.get());
-      spend(closeMethodOf(bean), Duration.ofNanos(remaining));
+      spend(requireNonNull(closeMethodOf(bean)), Duration.ofNanos(remaining));
     }
   }
 
@@ -77,7 +80,7 @@ final class ShutdownBudget implements DestructionAwareBeanPostProcessor {
   }
 
   /** Returns null for a bean that is not part of the client. */
-  private static Consumer<Duration> closeMethodOf(Object bean) {
+  private static @Nullable Consumer<Duration> closeMethodOf(Object bean) {
     if (bean instanceof Producer<?, ?> producer) {
       return producer::close;
     } else if (bean instanceof TransactionalProducer<?, ?> producer) {

@@ -6,4 +6,7 @@
  * methods that have a {@link io.millrace.spring.GroupListener} or a {@link
  * io.millrace.spring.QueueListener}.
  */
+@NullMarked
 package io.millrace.spring;
+
+import org.jspecify.annotations.NullMarked;

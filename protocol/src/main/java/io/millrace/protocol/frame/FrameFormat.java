@@ -22,7 +22,6 @@ public final class FrameFormat {
   public static final int VERSION = 1;
   public static final int FLAG_RESPONSE = 0x01;
 
-  public static final int MAGIC_OFFSET = 0;
   public static final int VERSION_OFFSET = 2;
   public static final int FLAGS_OFFSET = 3;
   public static final int KIND_OFFSET = 4;

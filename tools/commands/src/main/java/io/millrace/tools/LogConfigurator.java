@@ -1,5 +1,7 @@
 package io.millrace.tools;
 
+import static java.util.Objects.requireNonNull;
+
 import ch.qos.logback.classic.ClassicConstants;
 import ch.qos.logback.classic.Level;
 import ch.qos.logback.classic.Logger;
@@ -24,6 +26,7 @@ import ch.qos.logback.core.util.FileSize;
 import java.time.ZoneId;
 import java.time.format.DateTimeFormatter;
 import java.util.List;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Configures Logback in code, because parsing XML and patterns would take a fifth of a command's
@@ -48,7 +51,7 @@ public final class LogConfigurator extends ContextAwareBase implements Configura
   @Override
   public ExecutionStatus configure(LoggerContext loggers) {
     FatalErrorFilter.install(loggers);
-    String file = setting("MILLRACE_LOG_FILE", "");
+    String file = requireNonNull(setting("MILLRACE_LOG_FILE", ""));
     boolean test = getClass().getResource("/" + ClassicConstants.TEST_AUTOCONFIG_FILE) != null;
     if (System.getProperty(ClassicConstants.CONFIG_FILE_PROPERTY) != null
         || (test && file.isEmpty())) {
@@ -109,7 +112,7 @@ public final class LogConfigurator extends ContextAwareBase implements Configura
     return component;
   }
 
-  private static String setting(String name, String defaultValue) {
+  private static @Nullable String setting(String name, @Nullable String defaultValue) {
     return System.getProperty(name, System.getenv().getOrDefault(name, defaultValue));
   }
 

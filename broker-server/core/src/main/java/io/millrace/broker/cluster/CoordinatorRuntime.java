@@ -2,6 +2,7 @@ package io.millrace.broker.cluster;
 
 import static java.util.concurrent.CompletableFuture.failedFuture;
 
+import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.millrace.broker.cluster.metadata.MetadataRaftGroup;
 import io.millrace.broker.cluster.metadata.state.MetadataState;
 import io.millrace.broker.common.Failure;
@@ -70,7 +71,7 @@ public final class CoordinatorRuntime
   private final AtomicBoolean refreshQueued = new AtomicBoolean();
   private volatile long term;
 
-  // Guarded by this.
+  @GuardedBy("this")
   private boolean closed;
 
   // Confined to the thread.

@@ -1,5 +1,6 @@
 package io.millrace.broker.fetch;
 
+import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.millrace.broker.common.ByteBudget;
 import io.millrace.broker.common.Failure;
 import io.millrace.broker.common.Scheduler;
@@ -39,8 +40,10 @@ public final class FetchCoordinator implements AutoCloseable {
   private final int maxWaiting;
   private final AtomicInteger rotation = new AtomicInteger();
 
-  // Guarded by this.
+  @GuardedBy("this")
   private final Set<PendingFetch> waiting = new LinkedHashSet<>();
+
+  @GuardedBy("this")
   private boolean closed;
 
   /**

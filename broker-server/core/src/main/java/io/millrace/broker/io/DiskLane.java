@@ -1,5 +1,6 @@
 package io.millrace.broker.io;
 
+import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.millrace.broker.common.Platform;
 import io.millrace.broker.common.Scheduler;
 import java.util.LinkedHashSet;
@@ -31,8 +32,10 @@ public final class DiskLane {
   private final Scheduler scheduler;
   private final Executor pool;
 
-  // Guarded by this.
+  @GuardedBy("this")
   private final Set<Job> waiting = new LinkedHashSet<>();
+
+  @GuardedBy("this")
   private boolean idle = true;
 
   /** The {@code pool} runs the jobs. It needs spare threads for slow and hung ones. */
@@ -83,6 +86,7 @@ public final class DiskLane {
   }
 
   /** Varies the pause at random. Otherwise the replicas of a partition would all write at once. */
+  @GuardedBy("this")
   private long pauseMillis() {
     int jobsPerSecond = Math.max(MIN_JOBS_PER_SECOND, waiting.size() / BACKLOG_DIVISOR);
     return Math.round(Platform.current().random().nextDouble(500, 1500) / jobsPerSecond);

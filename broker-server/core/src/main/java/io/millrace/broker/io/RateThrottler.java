@@ -1,5 +1,6 @@
 package io.millrace.broker.io;
 
+import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.millrace.broker.common.Platform;
 import java.io.InterruptedIOException;
 import java.util.concurrent.TimeUnit;
@@ -26,7 +27,8 @@ public final class RateThrottler {
   private final LongSupplier nanoClock;
   private final Sleeper sleeper;
 
-  private long freeAtNanos; // guarded by this
+  @GuardedBy("this")
+  private long freeAtNanos;
 
   public RateThrottler(long bytesPerSecond, LongSupplier nanoClock, Sleeper sleeper) {
     if (bytesPerSecond < 1) {

@@ -1,5 +1,6 @@
 package io.millrace.broker.io;
 
+import com.google.errorprone.annotations.concurrent.GuardedBy;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import org.jspecify.annotations.Nullable;
@@ -21,9 +22,13 @@ public final class WriteBack {
   private final DiskLane lane;
   private final Runnable sync;
 
-  // Guarded by this.
+  @GuardedBy("this")
   private long unsyncedBytes;
+
+  @GuardedBy("this")
   private boolean unfinished;
+
+  @GuardedBy("this")
   private DiskLane.@Nullable Job job;
 
   /** The {@code sync} must handle its own I/O errors. */

@@ -1,5 +1,6 @@
 package io.millrace.broker.log;
 
+import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.millrace.broker.common.Platform;
 import io.millrace.broker.log.compacted.message.Chunk;
 import io.millrace.broker.log.segment.CorruptIndexException;
@@ -48,7 +49,8 @@ public final class LogPrefix {
   private final LogAppender appender;
   private final LogReader reader;
 
-  /** Segments awaiting deletion, oldest first. Guarded by the delete lock. */
+  /** Segments awaiting deletion, oldest first. */
+  @GuardedBy("state.deleteLock")
   private final Deque<Dropped> dropped = new ArrayDeque<>();
 
   /** A single-segment view of each dropped segment whose deletion has not started. */
@@ -190,6 +192,7 @@ public final class LogPrefix {
     }
   }
 
+  @GuardedBy("state.deleteLock")
   private void drop(LogView view, long firstIndexKept) throws IOException {
     List<LogSegment> kept = view.fromIndex(firstIndexKept);
     SegmentName first = kept.get(0).name();

@@ -22,6 +22,7 @@ final class LogSyncer {
 
   private final LogState state;
   private volatile RecoveryPoint recoveryPoint;
+
   private boolean hasJournaledEntries; // Guarded by the sync lock.
 
   LogSyncer(LogState state, RecoveryPoint recoveryPoint) {

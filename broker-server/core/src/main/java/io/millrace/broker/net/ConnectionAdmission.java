@@ -1,5 +1,6 @@
 package io.millrace.broker.net;
 
+import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.millrace.broker.common.Account;
 import io.millrace.broker.common.ConnectionEviction;
 import io.millrace.broker.common.RejectedException;
@@ -40,10 +41,12 @@ final class ConnectionAdmission {
   private final int maxPending;
   private final NetworkMetrics metrics;
 
-  /** Connections that may still be in their handshake, oldest first. Guarded by this. */
+  /** Connections that may still be in their handshake, oldest first. */
+  @GuardedBy("this")
   private final List<NettyConnection> pending = new ArrayList<>();
 
-  /** The status clients that are not counted in the limit, oldest first. Guarded by this. */
+  /** The status clients that are not counted in the limit, oldest first. */
+  @GuardedBy("this")
   private final List<NettyConnection> statusClients = new ArrayList<>();
 
   ConnectionAdmission(NetworkConfig config, NetworkMetrics metrics) {

@@ -2,6 +2,7 @@ package io.millrace.broker.peer;
 
 import static java.util.Objects.requireNonNull;
 
+import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.millrace.broker.common.Platform;
 import java.util.Map;
 import java.util.concurrent.ConcurrentHashMap;
@@ -85,16 +86,36 @@ public final class FailureDetector implements AutoCloseable {
   }
 
   private static final class Peer {
-    State state = State.NEVER_SEEN; // Non-volatile fields are guarded by this object.
+    @GuardedBy("this")
+    State state = State.NEVER_SEEN;
+
+    @GuardedBy("this")
     long downNanos;
+
+    @GuardedBy("this")
     long upNanos;
+
     volatile long heardNanos;
+
+    @GuardedBy("this")
     boolean silent; // Whether the peer is down only because of its silence.
+
+    @GuardedBy("this")
     long silentSinceNanos;
+
+    @GuardedBy("this")
     int doublings; // Of the silence limit.
+
+    @GuardedBy("this")
     long calmSinceNanos;
+
+    @GuardedBy("this")
     long seenEpoch; // From the peer's latest ping, or 0.
+
+    @GuardedBy("this")
     long seenNanos;
+
+    @GuardedBy("this")
     long lastWorkingNanos; // When the connections last worked or were opened.
   }
 
@@ -284,6 +305,7 @@ public final class FailureDetector implements AutoCloseable {
     return (long) silenceMillis << doublings;
   }
 
+  @GuardedBy("peer")
   private void raiseLimitAfterFalseAlarm(Peer peer) {
     long silence = TimeUnit.NANOSECONDS.toMillis(peer.heardNanos - peer.silentSinceNanos);
     if (peer.silent && silence < limitMillis(MAX_DOUBLINGS)) {
@@ -293,6 +315,7 @@ public final class FailureDetector implements AutoCloseable {
     peer.silent = false;
   }
 
+  @GuardedBy("peer")
   private void lowerLimitIfCalm(Peer peer, long now, long silence) {
     if (peer.doublings == 0 || silence >= limitMillis(peer.doublings - 1)) {
       peer.calmSinceNanos = now;
@@ -302,6 +325,7 @@ public final class FailureDetector implements AutoCloseable {
     }
   }
 
+  @GuardedBy("peer")
   private void transition(int brokerId, Peer peer, State next, String reason) {
     Listener target = listener;
     if (target == null || peer.state == next) {

@@ -1,5 +1,6 @@
 package io.millrace.broker.peer;
 
+import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.millrace.broker.common.Failure;
 import io.millrace.broker.common.Status;
 import io.millrace.broker.datadir.DataDirectory;
@@ -47,7 +48,9 @@ public final class KnownPeers implements PeerNetwork.PeerCheck {
   private final DataDirectory directory;
   private final MirroredProperties file;
   private final Map<Integer, Registration> registrations = new ConcurrentHashMap<>();
-  private Map<Integer, Registration> stored; // Guarded by this.
+
+  @GuardedBy("this")
+  private Map<Integer, Registration> stored;
 
   private KnownPeers(Disk disk, DataDirectory directory) throws IOException {
     this.directory = directory;
@@ -135,7 +138,7 @@ public final class KnownPeers implements PeerNetwork.PeerCheck {
    * Stores an incarnation only once, because its first index already exceeds those of all earlier
    * incarnations.
    */
-  private boolean isStored(int brokerId, Registration registration) {
+  private synchronized boolean isStored(int brokerId, Registration registration) {
     Registration old = stored.get(brokerId);
     return old != null
         && old.incarnation().equals(registration.incarnation())

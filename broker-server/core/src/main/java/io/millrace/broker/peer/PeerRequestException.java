@@ -30,11 +30,6 @@ public final class PeerRequestException extends MillraceException {
     return new PeerRequestException(message, false, true);
   }
 
-  /** Returns false if the peer may have executed the request. */
-  public boolean certainlyNotSent() {
-    return code() == ErrorCode.NOT_READY;
-  }
-
   public boolean isTimeout() {
     return timeout;
   }

@@ -1,5 +1,6 @@
 package io.millrace.broker.replica;
 
+import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.millrace.broker.common.Scheduler;
 import io.millrace.broker.raft.RaftGroup;
 import java.util.concurrent.CompletableFuture;
@@ -40,8 +41,12 @@ final class QuorumRounds {
   private final Sender sender;
   private final Executor executor;
   private final Scheduler scheduler;
-  private boolean running; // guarded by this
-  private @Nullable CompletableFuture<Long> next; // guarded by this
+
+  @GuardedBy("this")
+  private boolean running;
+
+  @GuardedBy("this")
+  private @Nullable CompletableFuture<Long> next;
 
   QuorumRounds(Sender sender, Executor executor, Scheduler scheduler) {
     this.sender = sender;

@@ -376,7 +376,7 @@ class ClusterMetadataTest {
         cluster.node(2).metadata.createTopic(create("orders", 1, 3));
     cluster.scheduler.advance(1200);
     cluster.elect(3);
-    cluster.scheduler.advance(100);
+    cluster.scheduler.advance(2 * LeaderCaller.BACKOFF_MILLIS);
     cluster.leadAll(cluster.node(3).group.state().topic("orders"));
     assertThat(cluster.join(future).getContext().hasError()).isFalse();
   }

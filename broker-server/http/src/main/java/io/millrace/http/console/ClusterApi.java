@@ -1,5 +1,7 @@
 package io.millrace.http.console;
 
+import static java.util.Objects.requireNonNull;
+
 import io.millrace.broker.time.ClusterClock;
 import io.millrace.client.admin.Admin;
 import io.millrace.client.internal.admin.Conversions;
@@ -24,6 +26,7 @@ import java.util.Map;
 import java.util.Optional;
 import java.util.TreeMap;
 import java.util.concurrent.CompletableFuture;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Describes all brokers and replicas, like {@code millrace cluster status}. Each broker reports its
@@ -46,7 +49,12 @@ final class ClusterApi {
       List<String> warnings) {}
 
   record Broker(
-      int id, String address, String version, String rack, String problem, Status status) {}
+      int id,
+      String address,
+      @Nullable String version,
+      @Nullable String rack,
+      @Nullable String problem,
+      @Nullable Status status) {}
 
   record Status(long uptimeMillis, long freeBytes) {}
 
@@ -64,14 +72,14 @@ final class ClusterApi {
 
   record Partition(
       int partition,
-      Integer leader,
+      @Nullable Integer leader,
       long term,
-      Long highWatermark,
+      @Nullable Long highWatermark,
       List<Replica> replicas,
       List<String> problems,
-      String whyNoLeader) {}
+      @Nullable String whyNoLeader) {}
 
-  record Replica(int broker, Long lag, boolean healthy, Log log) {}
+  record Replica(int broker, Long lag, boolean healthy, @Nullable Log log) {}
 
   /** A running replica. Its positions are offsets, or Raft indexes in the metadata group. */
   record Log(
@@ -86,14 +94,19 @@ final class ClusterApi {
   private final Admin admin;
   private final int localBroker;
   private final ClusterClock clock;
+
+  @SuppressWarnings("NullAway.Init") // Set by the first probe.
   private volatile ClusterHealth health;
 
   /** A probe that is old enough for judging progress, or null just after a page was opened. */
-  private ClusterHealth baseline;
+  private @Nullable ClusterHealth baseline;
 
-  private ClusterHealth nextBaseline;
+  private @Nullable ClusterHealth nextBaseline;
+
+  @SuppressWarnings("NullAway.Init") // Set by the first probe.
   private Deadline nextBaselineDue;
-  private Cluster cached;
+
+  private @Nullable Cluster cached;
   private Deadline cacheExpiry = Deadline.after(0);
   private Deadline baselineExpiry = Deadline.after(0);
 
@@ -134,7 +147,7 @@ final class ClusterApi {
       cacheExpiry = Deadline.after(CACHE_MILLIS);
       baselineExpiry = Deadline.after(BASELINE_MILLIS);
     }
-    return cached;
+    return requireNonNull(cached);
   }
 
   /**
@@ -179,7 +192,7 @@ final class ClusterApi {
     }
     List<Topic> topics =
         health.topics().stream()
-            .map(topic -> topic(topic, partitions.get(topic.getName())))
+            .map(topic -> topic(topic, requireNonNull(partitions.get(topic.getName()))))
             .sorted(Comparator.comparing(Topic::name))
             .toList();
     List<Broker> brokers = health.brokers().stream().map(this::broker).toList();
@@ -187,7 +200,7 @@ final class ClusterApi {
         timeMillis,
         localBroker,
         brokers,
-        partitions.get(ClusterHealth.METADATA).get(0),
+        requireNonNull(partitions.get(ClusterHealth.METADATA)).get(0),
         topics,
         warnings());
   }

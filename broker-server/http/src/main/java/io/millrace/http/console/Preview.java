@@ -6,6 +6,7 @@ import java.nio.ByteBuffer;
 import java.nio.CharBuffer;
 import java.util.HexFormat;
 import java.util.regex.Pattern;
+import org.jspecify.annotations.Nullable;
 
 /**
  * The displayable beginning of a key, value or header.
@@ -20,7 +21,7 @@ record Preview(String text, boolean binary, boolean truncated, int size) {
       Pattern.compile("[\\p{Cc}\\u202a-\\u202e\\u2066-\\u2069&&[^\\t\\r\\n]]");
 
   /** Returns null for null. */
-  static Preview of(ByteBuffer bytes, int maxBytes) {
+  static @Nullable Preview of(@Nullable ByteBuffer bytes, int maxBytes) {
     if (bytes == null) {
       return null;
     }

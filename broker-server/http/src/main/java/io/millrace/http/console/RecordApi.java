@@ -1,5 +1,7 @@
 package io.millrace.http.console;
 
+import static java.util.Objects.requireNonNull;
+
 import io.millrace.broker.cluster.metadata.state.MetadataState;
 import io.millrace.broker.cluster.metadata.state.TopicEntry;
 import io.millrace.client.MillraceClient;
@@ -42,6 +44,7 @@ import java.util.function.Predicate;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
 import java.util.zip.CRC32;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Reads pages of records, searches them and counts dead letters. Batches are fetched to the
@@ -77,7 +80,12 @@ final class RecordApi {
    * @param newer the cursor at which the next page starts, or null
    */
   record Page(
-      List<Row> records, String start, String end, boolean heldBack, String older, String newer) {}
+      List<Row> records,
+      String start,
+      String end,
+      boolean heldBack,
+      @Nullable String older,
+      @Nullable String newer) {}
 
   /** One step of a search, which continues at {@code to} unless that is {@code end}. */
   record Search(List<Row> records, long from, long to, long end) {}
@@ -85,23 +93,28 @@ final class RecordApi {
   /** A part of a record's encoded key, value and headers, which have {@code size} bytes in all. */
   record Chunk(String base64, int size) {}
 
-  record Job(Row record, QueueAdmin.RecordState state, int attempts, Long untilMillis) {}
+  record Job(Row record, QueueAdmin.RecordState state, int attempts, @Nullable Long untilMillis) {}
 
   record Row(
       int partition,
       long offset,
       long timestampMillis,
-      Preview key,
-      Preview value,
+      @Nullable Preview key,
+      @Nullable Preview value,
       List<Field> headers,
       int headerCount,
-      Failure failure) {}
+      @Nullable Failure failure) {}
 
-  record Field(Preview name, Preview value) {}
+  record Field(@Nullable Preview name, @Nullable Preview value) {}
 
   /** The origin of a dead letter. */
   record Failure(
-      String topic, int partition, long offset, int attempts, Preview reason, Preview stack) {}
+      String topic,
+      int partition,
+      long offset,
+      int attempts,
+      @Nullable Preview reason,
+      @Nullable Preview stack) {}
 
   record DeadLetters(String topic, int partition, long stored, long open, long firstOpen) {}
 
@@ -145,7 +158,13 @@ final class RecordApi {
     }
     List<Row> rows = List.of();
     for (TopicPartition partition : partitions) {
-      rows = mergeByTime(rows, read(partition, from.get(partition), ends.get(partition)));
+      rows =
+          mergeByTime(
+              rows,
+              read(
+                  partition,
+                  requireNonNull(from.get(partition)),
+                  requireNonNull(ends.get(partition))));
     }
     var next = new HashMap<>(from);
     rows.forEach(row -> next.put(new TopicPartition(topic, row.partition), row.offset + 1));
@@ -156,7 +175,9 @@ final class RecordApi {
         rows,
         cursor(all, starts),
         cursor(all, ends),
-        partitions.stream().anyMatch(each -> latest.get(each) < wantedEnds.get(each)),
+        partitions.stream()
+            .anyMatch(
+                each -> requireNonNull(latest.get(each)) < requireNonNull(wantedEnds.get(each))),
         from.equals(starts) ? null : cursor(all, from),
         next.equals(latest) ? null : cursor(all, next));
   }
@@ -206,7 +227,10 @@ final class RecordApi {
       Map<TopicPartition, Long> low,
       Map<TopicPartition, Long> high) {
     Map<TopicPartition, Long> clamped = new HashMap<>(offsets);
-    clamped.replaceAll((each, offset) -> Math.max(low.get(each), Math.min(offset, high.get(each))));
+    clamped.replaceAll(
+        (each, offset) ->
+            Math.max(
+                requireNonNull(low.get(each)), Math.min(offset, requireNonNull(high.get(each)))));
     return clamped;
   }
 
@@ -239,7 +263,9 @@ final class RecordApi {
   Chunk content(TopicPartition partition, Request request) throws InterruptedException {
     long offset = request.number("offset", 18);
     int from = (int) request.number("from", 9);
-    long end = Offsets.list(client, List.of(partition), OffsetSpec.latest()).get(partition);
+    long end =
+        requireNonNull(
+            Offsets.list(client, List.of(partition), OffsetSpec.latest()).get(partition));
     List<Chunk> found =
         read(partition, offset, Math.min(offset + 1, end), record -> chunk(record.content(), from));
     if (found.isEmpty()) {
@@ -282,7 +308,7 @@ final class RecordApi {
     var one = List.of(partition);
     var starts = Offsets.list(client, one, OffsetSpec.earliest());
     var ends = Offsets.list(client, one, OffsetSpec.latest());
-    long from = requestedStart(request, one, starts, ends).get(partition);
+    long from = requireNonNull(requestedStart(request, one, starts, ends).get(partition));
 
     // Readers take turns, so a user with one search at a time delays the others by one search.
     if (!searching.tryAcquire(Calls.TIMEOUT.toMillis(), TimeUnit.MILLISECONDS)) {
@@ -290,7 +316,7 @@ final class RecordApi {
     }
     try {
       List<Row> rows = new ArrayList<>();
-      long to = scan(partition, filter, from, ends.get(partition), rows);
+      long to = scan(partition, filter, from, requireNonNull(ends.get(partition)), rows);
       return new Search(rows, from, to, ends.get(partition));
     } finally {
       searching.release();
@@ -420,12 +446,12 @@ final class RecordApi {
         failure(record));
   }
 
-  private static Preview preview(ByteBuffer field) {
+  private static @Nullable Preview preview(@Nullable ByteBuffer field) {
     return Preview.of(field, MAX_FIELD_BYTES);
   }
 
   /** Returns null unless the record is a dead letter. */
-  private static Failure failure(RecordCursor record) {
+  private static @Nullable Failure failure(RecordCursor record) {
     Preview topic = preview(record.header(FailureHeaderNames.ORIGIN_TOPIC));
     if (topic == null) {
       return null;
@@ -442,7 +468,7 @@ final class RecordApi {
   private static long number(RecordCursor record, String header, long absent) {
     Preview value = preview(record.header(header));
     boolean valid = value != null && !value.binary() && value.text().matches("\\d{1,18}");
-    return valid ? Long.parseLong(value.text()) : absent;
+    return valid ? Long.parseLong(requireNonNull(value).text()) : absent;
   }
 
   /** Lists the partitions of dead-letter topics that contain records. */
@@ -453,8 +479,8 @@ final class RecordApi {
     var ends = Offsets.list(client, partitions, OffsetSpec.latest());
     List<DeadLetters> rows = new ArrayList<>();
     for (TopicPartition each : partitions) {
-      long start = starts.get(each);
-      long end = ends.get(each);
+      long start = requireNonNull(starts.get(each));
+      long end = requireNonNull(ends.get(each));
       if (end > start) {
         long open = DeadLetterTopics.countOpen(start, end, marks.get(each));
         long firstOpen = DeadLetterTopics.firstOpen(start, marks.get(each));

@@ -1,5 +1,7 @@
 package io.millrace.http.console;
 
+import static java.util.Objects.requireNonNull;
+
 import io.millrace.http.server.HttpException;
 import io.millrace.http.server.Request;
 import io.millrace.protocol.batch.RecordCursor;
@@ -9,6 +11,7 @@ import java.nio.ByteBuffer;
 import java.nio.charset.StandardCharsets;
 import java.util.HexFormat;
 import java.util.function.Predicate;
+import org.jspecify.annotations.Nullable;
 
 /**
  * The conditions of a search, all of which a record must meet. Null means any.
@@ -18,7 +21,11 @@ import java.util.function.Predicate;
  * @param headerName the exact name of the header that contains {@code headerText}
  * @param headerText a part of a header's value, or of its name unless {@code headerName} is set
  */
-record RecordFilter(ByteBuffer key, ByteBuffer value, ByteBuffer headerName, ByteBuffer headerText)
+record RecordFilter(
+    @Nullable ByteBuffer key,
+    @Nullable ByteBuffer value,
+    @Nullable ByteBuffer headerName,
+    @Nullable ByteBuffer headerText)
     implements Predicate<RecordCursor> {
 
   /**
@@ -66,9 +73,9 @@ record RecordFilter(ByteBuffer key, ByteBuffer value, ByteBuffer headerName, Byt
 
   private boolean hasHeader(RecordCursor record) {
     for (var each = record.headers(); each.next(); ) {
-      boolean inValue = contains(each.value(), headerText);
+      boolean inValue = contains(each.value(), requireNonNull(headerText));
       if (headerName == null
-          ? inValue || contains(each.name(), headerText)
+          ? inValue || contains(each.name(), requireNonNull(headerText))
           : inValue && headerName.equals(each.name())) {
         return true;
       }
@@ -76,7 +83,7 @@ record RecordFilter(ByteBuffer key, ByteBuffer value, ByteBuffer headerName, Byt
     return false;
   }
 
-  private static boolean contains(ByteBuffer field, ByteBuffer part) {
+  private static boolean contains(@Nullable ByteBuffer field, ByteBuffer part) {
     return field != null
         && ByteBufUtil.indexOf(Unpooled.wrappedBuffer(part), Unpooled.wrappedBuffer(field)) >= 0;
   }

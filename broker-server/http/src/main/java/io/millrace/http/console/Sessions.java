@@ -1,5 +1,7 @@
 package io.millrace.http.console;
 
+import static java.util.Objects.requireNonNull;
+
 import io.millrace.auth.Authorizer;
 import io.millrace.auth.Principal;
 import io.millrace.broker.BrokerServices;
@@ -15,6 +17,7 @@ import java.util.ArrayList;
 import java.util.LinkedHashMap;
 import java.util.Map;
 import java.util.concurrent.Semaphore;
+import org.jspecify.annotations.Nullable;
 
 /** Keeps a client for each recent user of the console, or just one without logins. Thread-safe. */
 final class Sessions implements AutoCloseable {
@@ -45,26 +48,27 @@ final class Sessions implements AutoCloseable {
   }
 
   /** Returns the session of an authenticated user, who is null if authentication is disabled. */
-  synchronized Session get(Principal user, Credentials credentials) {
+  synchronized Session get(@Nullable Principal user, Credentials credentials) {
     if (closed) {
       throw new HttpException(503, "The broker is shutting down");
     }
     Session session = sessions.computeIfAbsent(user, absent -> connect(user, credentials));
     for (Principal other : new ArrayList<>(sessions.keySet())) {
       if (sessions.size() > MAX_SESSIONS || !authorizer.isValid(other)) {
-        sessions.remove(other).client.close(Duration.ZERO);
+        requireNonNull(sessions.remove(other)).client.close(Duration.ZERO);
       }
     }
     return session;
   }
 
-  private Session connect(Principal user, Credentials credentials) {
+  private Session connect(@Nullable Principal user, Credentials credentials) {
     var config =
-        ClientConfig.builder(broker.address().getHostString() + ":" + broker.address().getPort())
+        ClientConfig.builder(
+                requireNonNull(broker.address()).getHostString() + ":" + broker.address().getPort())
             .clientId("millrace-console")
             .requestTimeout(Calls.TIMEOUT);
     if (authorizer.enabled()) {
-      config.credentials(credentials.user(), credentials.password());
+      config.credentials(requireNonNull(credentials.user()), credentials.password());
     }
     if (broker.tls() != null) {
       Path trust = broker.config().get(BrokerConfig.TLS_TRUST);

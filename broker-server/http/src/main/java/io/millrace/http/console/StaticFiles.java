@@ -1,5 +1,7 @@
 package io.millrace.http.console;
 
+import static java.util.Objects.requireNonNull;
+
 import io.millrace.http.server.HttpException;
 import io.millrace.http.server.Response;
 import java.io.IOException;
@@ -34,7 +36,8 @@ final class StaticFiles {
       throw new HttpException(404, "Not found");
     }
     String name = asset.group(1);
-    return read(LIBRARIES.getOrDefault(name, name), CONTENT_TYPES.get(asset.group(2)));
+    return read(
+        LIBRARIES.getOrDefault(name, name), requireNonNull(CONTENT_TYPES.get(asset.group(2))));
   }
 
   private static Response read(String resource, String contentType) throws IOException {

@@ -57,7 +57,7 @@ public final class WebConsole implements Route, AutoCloseable {
       return Json.response(
           request.isPost() ? act(session.actions(), request) : query(session, request));
     } catch (IllegalArgumentException e) {
-      throw new HttpException(400, e.getMessage());
+      throw new HttpException(400, String.valueOf(e.getMessage()));
     } catch (MillraceException e) {
       throw new HttpException(
           statusOf(e.code()),

@@ -8,6 +8,7 @@ import io.netty.handler.codec.http.HttpHeaderNames;
 import io.netty.handler.codec.http.HttpRequest;
 import java.net.InetAddress;
 import java.util.Base64;
+import org.jspecify.annotations.Nullable;
 
 /**
  * The identity that a request claims. The password has not been checked.
@@ -16,7 +17,7 @@ import java.util.Base64;
  * @param certificateName the common name of a verified client certificate, or null
  */
 public record Credentials(
-    String user, String password, String certificateName, InetAddress address) {
+    @Nullable String user, String password, @Nullable String certificateName, InetAddress address) {
   private static final String SCHEME = "Basic ";
 
   static Credentials of(HttpRequest request, SocketChannel channel) {

@@ -12,6 +12,6 @@ public final class HttpException extends RuntimeException {
   }
 
   Response toResponse() {
-    return Response.text(status, getMessage());
+    return Response.text(status, String.valueOf(getMessage()));
   }
 }

@@ -6,6 +6,7 @@ import io.millrace.auth.Permission;
 import io.millrace.auth.Principal;
 import io.millrace.broker.common.RejectedException;
 import io.millrace.common.ErrorCode;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Checks the credentials of each request with the broker's {@link Authenticator}. There are no
@@ -22,7 +23,7 @@ public record HttpLogin(Authorizer authorizer, Authenticator authenticator) {
    * @throws HttpException with 401, or with 503 if the broker does not know the users yet or the
    *     user has too many pending requests
    */
-  public Principal identify(Request request) {
+  public @Nullable Principal identify(Request request) {
     if (!authorizer.enabled()) {
       return null;
     }
@@ -40,7 +41,7 @@ public record HttpLogin(Authorizer authorizer, Authenticator authenticator) {
   }
 
   /** Throws {@link HttpException} with 403 unless the user may monitor the whole cluster. */
-  public void requireClusterRead(Principal user, Request request) {
+  public void requireClusterRead(@Nullable Principal user, Request request) {
     if (!authorizer.authorize(user, Permission.CLUSTER_READ, "", "GET " + request.path())) {
       throw new HttpException(403, Authorizer.explain(user, Permission.CLUSTER_READ, ""));
     }

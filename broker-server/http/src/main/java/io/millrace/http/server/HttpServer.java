@@ -34,6 +34,7 @@ import java.util.Map;
 import java.util.concurrent.Future;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Function;
+import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -59,7 +60,7 @@ public final class HttpServer implements AutoCloseable {
   private final Workers monitoringWorkers;
   private final Workers consoleWorkers;
   private final EventLoopGroup loop;
-  private volatile ServerTls tls;
+  private volatile @Nullable ServerTls tls;
 
   /** Oldest first. Used only by the single event loop. */
   private final List<SocketChannel> connections = new ArrayList<>();
@@ -85,7 +86,7 @@ public final class HttpServer implements AutoCloseable {
   }
 
   /** Serves only HTTPS, unless {@code tls} is null. Call it before starting. */
-  public void requireTls(ServerTls tls) {
+  public void requireTls(@Nullable ServerTls tls) {
     this.tls = tls;
   }
 
@@ -165,7 +166,10 @@ public final class HttpServer implements AutoCloseable {
   private final class Exchange extends SimpleChannelInboundHandler<Object> {
     private final SocketChannel channel;
     private final ByteArrayOutputStream body = new ByteArrayOutputStream();
+
+    @SuppressWarnings("NullAway.Init") // Set before its first use.
     private HttpRequest request;
+
     private boolean started;
 
     Exchange(SocketChannel channel) {

@@ -9,6 +9,7 @@ import java.util.HashMap;
 import java.util.Map;
 import java.util.function.Consumer;
 import java.util.regex.Pattern;
+import org.jspecify.annotations.Nullable;
 
 /**
  * A validated GET, HEAD or POST request.
@@ -65,7 +66,8 @@ public record Request(
     }
   }
 
-  private static Request decode(QueryStringDecoder target, String form, Credentials credentials) {
+  private static Request decode(
+      QueryStringDecoder target, @Nullable String form, Credentials credentials) {
     if (!target.path().startsWith("/") || UNSAFE_PATH.matcher(target.path()).find()) {
       throw new HttpException(400, "The path must be absolute and normalized");
     }

@@ -1,5 +1,7 @@
 package io.millrace.kafka.admin;
 
+import static java.util.Objects.requireNonNull;
+
 import io.millrace.auth.Permission;
 import io.millrace.broker.BrokerServices;
 import io.millrace.broker.cluster.LeaderDirectory;
@@ -39,6 +41,7 @@ import org.apache.kafka.common.protocol.ApiKeys;
 import org.apache.kafka.common.protocol.Errors;
 import org.apache.kafka.common.requests.ApiError;
 import org.apache.kafka.common.resource.ResourceType;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Handles Metadata and DescribeCluster. Only brokers that are up and have a Kafka listener are
@@ -109,7 +112,7 @@ public record ClusterApis(BrokerServices broker, TopicApis topics) {
     // fallback while the local replica is not running.
     List<Integer> voters = broker.metadataGroup().memberBrokers();
     if (voters.isEmpty()) {
-      voters = broker.metadata().state().metadataGroup().voterBrokers();
+      voters = requireNonNull(broker.metadata().state().metadataGroup()).voterBrokers();
     }
     if (voters.stream().filter(this::isUp).count() <= voters.size() / 2) {
       throw new CloseConnectionException("the broker cannot reach a majority of the cluster");
@@ -121,7 +124,7 @@ public record ClusterApis(BrokerServices broker, TopicApis topics) {
   }
 
   /** Returns null for a broker without a rack, as Kafka does. */
-  private String rackOf(int id) {
+  private @Nullable String rackOf(int id) {
     BrokerEntry entry = broker.metadata().state().broker(id);
     return entry == null || entry.rack().isEmpty() ? null : entry.rack();
   }
@@ -193,7 +196,8 @@ public record ClusterApis(BrokerServices broker, TopicApis topics) {
   /**
    * Also checks the name of a missing topic, so that the error does not reveal which ones exist.
    */
-  private static boolean isDenied(Caller caller, MetadataRequestTopic item, TopicEntry topic) {
+  private static boolean isDenied(
+      Caller caller, MetadataRequestTopic item, @Nullable TopicEntry topic) {
     String name = topic == null ? item.name() : topic.name();
     return name != null && !name.isEmpty() && !caller.authorize(Permission.TOPIC_DESCRIBE, name);
   }
@@ -202,7 +206,7 @@ public record ClusterApis(BrokerServices broker, TopicApis topics) {
    * LEADER_NOT_AVAILABLE makes every client ask again, so it is only for a topic that is coming.
    */
   private static Errors whyMissing(
-      MetadataRequestTopic topic, CompletableFuture<ApiError> creation) {
+      MetadataRequestTopic topic, @Nullable CompletableFuture<ApiError> creation) {
     if (creation != null) {
       Errors error = creation.join().error();
       boolean coming =
@@ -224,7 +228,7 @@ public record ClusterApis(BrokerServices broker, TopicApis topics) {
         new MetadataResponseTopic().setName(topic.name()).setTopicId(TopicApis.idOf(topic));
     for (int number = 0; number < topic.settings().getPartitions(); number++) {
       LeaderDirectory.Leader leader = broker.leaders().leader(topic.id(), number);
-      List<Integer> replicas = ReplicaApis.brokersOf(topic.partition(number));
+      List<Integer> replicas = ReplicaApis.brokersOf(requireNonNull(topic.partition(number)));
       List<Integer> up = replicas.stream().filter(live::contains).toList();
       int leaderId = leaderToReport(leader, replicas, up);
       boolean led = live.contains(leaderId);

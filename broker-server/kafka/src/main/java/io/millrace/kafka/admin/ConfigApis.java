@@ -1,5 +1,7 @@
 package io.millrace.kafka.admin;
 
+import static java.util.Objects.requireNonNull;
+
 import io.millrace.auth.Permission;
 import io.millrace.broker.BrokerServices;
 import io.millrace.broker.cluster.metadata.state.MetadataState;
@@ -46,6 +48,7 @@ import org.apache.kafka.common.message.ListConfigResourcesResponseData;
 import org.apache.kafka.common.protocol.ApiKeys;
 import org.apache.kafka.common.protocol.Errors;
 import org.apache.kafka.common.requests.DescribeConfigsResponse.ConfigType;
+import org.jspecify.annotations.Nullable;
 
 /** Handles the APIs that describe and alter the configs of topics, brokers and groups. */
 public record ConfigApis(
@@ -144,11 +147,11 @@ public record ConfigApis(
   }
 
   /** A read-only config has no definition, so its value shows its type. */
-  private static ConfigType typeOf(ConfigDef.ConfigKey key, String value) {
+  private static ConfigType typeOf(ConfigDef.@Nullable ConfigKey key, @Nullable String value) {
     if (key != null) {
       return ConfigType.valueOf(key.type.name());
     }
-    return value.matches("true|false")
+    return requireNonNull(value).matches("true|false")
         ? ConfigType.BOOLEAN
         : value.matches("\\d+") ? ConfigType.INT : ConfigType.STRING;
   }
@@ -222,7 +225,7 @@ public record ConfigApis(
     return apply(caller, resource, changes, validateOnly);
   }
 
-  private static void putOnce(Map<String, String> changes, String name, String value) {
+  private static void putOnce(Map<String, String> changes, String name, @Nullable String value) {
     if (changes.containsKey(name)) {
       throw new InvalidRequestException("The request changes %.100s twice".formatted(name));
     }
@@ -230,7 +233,8 @@ public record ConfigApis(
   }
 
   /** Returns the normalized value after an operation, or null for the default. */
-  private static String newValue(Configs configs, String name, OpType operation, String value) {
+  private static @Nullable String newValue(
+      Configs configs, String name, OpType operation, String value) {
     if (operation == OpType.DELETE) {
       return null;
     }

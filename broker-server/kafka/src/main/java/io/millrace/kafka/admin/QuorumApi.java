@@ -1,5 +1,6 @@
 package io.millrace.kafka.admin;
 
+import static java.util.Objects.requireNonNull;
 import static java.util.concurrent.CompletableFuture.completedFuture;
 
 import io.millrace.auth.Permission;
@@ -75,9 +76,10 @@ public final class QuorumApi {
   private DescribeQuorumResponseData withNodes(
       DescribeQuorumResponseData response, KafkaRequest<?> request) {
     MetadataState state = broker.metadata().state();
-    for (int id : new TreeSet<>(state.metadataGroup().voterBrokers())) {
+    for (int id : new TreeSet<>(requireNonNull(state.metadataGroup()).voterBrokers())) {
       var node = new DescribeQuorumResponseData.Node().setNodeId(id);
-      HostPort address = state.broker(id) == null ? null : request.addressOf(state.broker(id));
+      HostPort address =
+          state.broker(id) == null ? null : request.addressOf(requireNonNull(state.broker(id)));
       if (address != null) {
         var listener =
             new DescribeQuorumResponseData.Listener()
@@ -145,7 +147,7 @@ public final class QuorumApi {
             .setLeaderId(leader.getKey())
             .setLeaderEpoch((int) leader.getValue().getTerm())
             .setHighWatermark(committed + 1);
-    List<Integer> voters = broker.metadata().state().metadataGroup().voterBrokers();
+    List<Integer> voters = requireNonNull(broker.metadata().state().metadataGroup()).voterBrokers();
     long now = broker.clock().wallMillis();
     replicas.forEach(
         (id, replica) -> {

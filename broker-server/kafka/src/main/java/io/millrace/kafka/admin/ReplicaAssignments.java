@@ -1,5 +1,7 @@
 package io.millrace.kafka.admin;
 
+import static java.util.Objects.requireNonNull;
+
 import io.millrace.broker.cluster.Placement;
 import io.millrace.broker.cluster.message.PartitionAssignment;
 import io.millrace.broker.cluster.metadata.MetadataCommands;
@@ -83,7 +85,8 @@ final class ReplicaAssignments {
       throw invalid(brokers, "a broker is named twice");
     }
     for (int id : brokers) {
-      if (state.broker(id) == null || (state.broker(id).draining() && !current.contains(id))) {
+      if (state.broker(id) == null
+          || (requireNonNull(state.broker(id)).draining() && !current.contains(id))) {
         throw invalid(brokers, "broker " + id + " is unknown or is being decommissioned");
       }
     }

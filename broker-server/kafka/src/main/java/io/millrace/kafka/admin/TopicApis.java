@@ -57,6 +57,7 @@ import org.apache.kafka.common.message.DeleteTopicsResponseData.DeletableTopicRe
 import org.apache.kafka.common.protocol.ApiKeys;
 import org.apache.kafka.common.protocol.Errors;
 import org.apache.kafka.common.requests.ApiError;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Handles CreateTopics, DeleteTopics and CreatePartitions. Each topic of a request is a separate
@@ -369,7 +370,7 @@ public record TopicApis(BrokerServices broker, BrokerConfigs brokerConfigs) {
   }
 
   /** Finds a topic by its id or, if the id is zero, by its name. Returns null if there is none. */
-  TopicEntry find(String name, Uuid id) {
+  @Nullable TopicEntry find(@Nullable String name, Uuid id) {
     MetadataState state = broker.metadata().state();
     return name != null && id.equals(Uuid.ZERO_UUID)
         ? state.topic(name)

@@ -32,6 +32,7 @@ import org.apache.kafka.common.message.ListTransactionsRequestData;
 import org.apache.kafka.common.message.ListTransactionsResponseData;
 import org.apache.kafka.common.protocol.ApiKeys;
 import org.apache.kafka.common.protocol.Errors;
+import org.jspecify.annotations.Nullable;
 
 /** Handles ListTransactions, DescribeTransactions and DescribeProducers (KIP-664). */
 public record TransactionAdminApis(TransactionCalls transactions, Partitions partitions) {
@@ -113,7 +114,7 @@ public record TransactionAdminApis(TransactionCalls transactions, Partitions par
   }
 
   private DescribeTransactionsResponseData.TransactionState stateOf(
-      Caller caller, String id, TransactionState state) {
+      Caller caller, String id, @Nullable TransactionState state) {
     var result = new DescribeTransactionsResponseData.TransactionState().setTransactionalId(id);
     if (!caller.authorize(Permission.TRANSACTION_DESCRIBE, id)) {
       return result.setErrorCode(Errors.TRANSACTIONAL_ID_AUTHORIZATION_FAILED.code());

@@ -35,6 +35,7 @@ import org.apache.kafka.common.message.DescribeUserScramCredentialsResponseData.
 import org.apache.kafka.common.message.DescribeUserScramCredentialsResponseData.DescribeUserScramCredentialsResult;
 import org.apache.kafka.common.protocol.ApiKeys;
 import org.apache.kafka.common.protocol.Errors;
+import org.jspecify.annotations.Nullable;
 
 /** Handles the APIs that describe and alter the SCRAM passwords of users (KIP-554). */
 public record UserApis(BrokerServices broker, AuthApis auth) {
@@ -42,7 +43,8 @@ public record UserApis(BrokerServices broker, AuthApis auth) {
   private static final long TIMEOUT_MILLIS = 25_000;
 
   /** Sets or, without an upsertion, deletes a user's password for one mechanism. */
-  private record Alteration(String user, byte mechanism, ScramCredentialUpsertion upsertion) {}
+  private record Alteration(
+      String user, byte mechanism, @Nullable ScramCredentialUpsertion upsertion) {}
 
   public void register(ApiTable apis) {
     apis.add(ApiKeys.DESCRIBE_USER_SCRAM_CREDENTIALS, 0, 0, this::describe);

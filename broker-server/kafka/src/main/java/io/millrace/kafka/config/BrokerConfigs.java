@@ -1,5 +1,7 @@
 package io.millrace.kafka.config;
 
+import static java.util.Objects.requireNonNull;
+
 import io.millrace.broker.BrokerServices;
 import io.millrace.broker.cluster.metadata.state.BrokerEntry;
 import io.millrace.broker.cluster.metadata.state.TopicSettingsRules;
@@ -29,7 +31,7 @@ public record BrokerConfigs(BrokerServices broker) {
           ConfigDef.ConfigKey key = TopicConfigs.DEFINITIONS.configKeys().get(topicConfig);
           DEFINITIONS.define(
               setting.name(),
-              key.type,
+              requireNonNull(key).type,
               ConfigDef.NO_DEFAULT_VALUE,
               key.validator,
               key.importance,

@@ -1,5 +1,6 @@
 package io.millrace.kafka.config;
 
+import static java.util.Objects.requireNonNull;
 import static java.util.concurrent.CompletableFuture.completedFuture;
 
 import io.millrace.broker.BrokerServices;
@@ -80,7 +81,7 @@ public final class Changes {
         .thenCompose(Supplier::get)
         .thenApply(ResponseContext::getError)
         .thenApply(error -> toError(ErrorCode.of(error.getCode()), error.getText(), invalid))
-        .exceptionally(failure -> toError(failure.getCause(), invalid));
+        .exceptionally(failure -> toError(requireNonNull(failure.getCause()), invalid));
   }
 
   private static ApiError toError(Throwable failure, Errors invalid) {

@@ -12,6 +12,7 @@ import org.apache.kafka.common.config.ConfigDef.Validator;
 import org.apache.kafka.common.config.ConfigException;
 import org.apache.kafka.common.errors.InvalidConfigurationException;
 import org.apache.kafka.common.requests.DescribeConfigsResponse.ConfigSource;
+import org.jspecify.annotations.Nullable;
 
 /**
  * The configs of one topic, broker or group. Each layer overrides those after it, as a topic's own
@@ -31,7 +32,7 @@ public record Configs(ConfigDef definitions, List<Layer> layers) {
 
   /** Defines a config that only tunes Kafka's internals. */
   static void defineStored(
-      ConfigDef definitions, String name, Type type, Object fallback, Validator range) {
+      ConfigDef definitions, String name, Type type, Object fallback, @Nullable Validator range) {
     definitions.define(name, type, fallback, range, Importance.LOW, ONLY_STORED);
   }
 
@@ -95,7 +96,7 @@ public record Configs(ConfigDef definitions, List<Layer> layers) {
   }
 
   /** Returns the value in effect, or null if there is none. */
-  public String get(String name) {
+  public @Nullable String get(String name) {
     List<Layer> found = layersWith(name);
     return found.isEmpty() ? null : found.get(0).values().get(name);
   }

@@ -1,5 +1,7 @@
 package io.millrace.kafka.config;
 
+import static java.util.Objects.requireNonNull;
+
 import io.millrace.broker.BrokerServices;
 import io.millrace.broker.cluster.metadata.state.MetadataState;
 import io.millrace.broker.common.Failure;
@@ -178,7 +180,9 @@ public record GroupConfigs(BrokerServices broker) {
 
   private int valueOrDefault(Map<String, String> configs, String name) {
     String value = configs.get(name);
-    return value == null ? broker.config().get(BROKER_DEFAULTS.get(name)) : Integer.parseInt(value);
+    return value == null
+        ? broker.config().get(requireNonNull(BROKER_DEFAULTS.get(name)))
+        : Integer.parseInt(value);
   }
 
   /** Returns the values in effect. Kafka redelivers a released record without a backoff. */
@@ -190,7 +194,7 @@ public record GroupConfigs(BrokerServices broker) {
         QueueSettings.newBuilder()
             .setLeaseMillis(Integer.parseInt(configs.get(LOCK_DURATION)))
             .setMaxAttempts(Integer.parseInt(configs.get(DELIVERY_LIMIT)))
-            .setStartAtLatest(configs.get(OFFSET_RESET).equalsIgnoreCase("latest"))
+            .setStartAtLatest(requireNonNull(configs.get(OFFSET_RESET)).equalsIgnoreCase("latest"))
             .setInitialBackoffMillis(0)
             .setMaxBackoffMillis(0)
             .build(),

@@ -1,5 +1,6 @@
 package io.millrace.kafka.config;
 
+import static java.util.Objects.requireNonNull;
 import static org.apache.kafka.common.config.ConfigDef.Range.atLeast;
 import static org.apache.kafka.common.config.ConfigDef.Range.between;
 import static org.apache.kafka.common.config.ConfigDef.Type.BOOLEAN;
@@ -28,6 +29,7 @@ import org.apache.kafka.common.config.ConfigException;
 import org.apache.kafka.common.errors.InvalidConfigurationException;
 import org.apache.kafka.common.record.internal.CompressionType;
 import org.apache.kafka.common.requests.DescribeConfigsResponse.ConfigSource;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Translates between Kafka's topic configs and {@link TopicSettings}. A topic stores each config as
@@ -50,8 +52,9 @@ public final class TopicConfigs {
   static final String MIN_IN_SYNC = "min.insync.replicas";
 
   private static final long NEVER = Long.MAX_VALUE;
-  private static final String FLUSH_MESSAGES = TopicSetting.FSYNC.kafkaName();
-  private static final String FLUSH_MILLIS = TopicSetting.FSYNC_INTERVAL_MILLIS.kafkaName();
+  private static final String FLUSH_MESSAGES = requireNonNull(TopicSetting.FSYNC.kafkaName());
+  private static final String FLUSH_MILLIS =
+      requireNonNull(TopicSetting.FSYNC_INTERVAL_MILLIS.kafkaName());
   private static final String LOG_APPEND_TIME = "LogAppendTime";
 
   /** The settings that follow one config each, by its name. The fsync policy follows two. */
@@ -108,7 +111,7 @@ public final class TopicConfigs {
 
   private TopicConfigs() {}
 
-  private static void define(TopicSetting setting, Type type, Validator range) {
+  private static void define(TopicSetting setting, Type type, @Nullable Validator range) {
     DEFINITIONS.define(
         setting.kafkaName(),
         type,
@@ -118,7 +121,7 @@ public final class TopicConfigs {
         setting.description());
   }
 
-  private static void stored(String name, Type type, Object fallback, Validator range) {
+  private static void stored(String name, Type type, Object fallback, @Nullable Validator range) {
     Configs.defineStored(DEFINITIONS, name, type, fallback, range);
   }
 
@@ -180,7 +183,7 @@ public final class TopicConfigs {
       return value.equals("append") ? LOG_APPEND_TIME : "CreateTime";
     }
     return setting.range().zeroIsUnlimited() && value.equals("0")
-        ? String.valueOf(setting.kafkaName().startsWith("retention.") ? -1 : NEVER)
+        ? String.valueOf(requireNonNull(setting.kafkaName()).startsWith("retention.") ? -1 : NEVER)
         : value;
   }
 
@@ -246,7 +249,7 @@ public final class TopicConfigs {
         setting.set(target, fromKafka(setting, value));
       }
     } catch (IllegalArgumentException e) {
-      throw Configs.invalid(name, value, e.getMessage());
+      throw Configs.invalid(name, value, String.valueOf(e.getMessage()));
     }
     target.putKafkaConfigs(name, value);
   }
@@ -268,7 +271,10 @@ public final class TopicConfigs {
    *     makes a topic less durable, so it must not here.
    */
   private static void changeFsync(
-      TopicChanges.Builder changes, String messages, String millis, boolean always) {
+      TopicChanges.Builder changes,
+      @Nullable String messages,
+      @Nullable String millis,
+      boolean always) {
     changes.addReset(TopicSetting.FSYNC.key()).addReset(TopicSetting.FSYNC_INTERVAL_MILLIS.key());
     long interval = millis == null ? NEVER : Long.parseLong(millis);
     TopicSettings.Builder set = changes.getSetBuilder();

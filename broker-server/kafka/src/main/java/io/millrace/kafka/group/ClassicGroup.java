@@ -1,5 +1,6 @@
 package io.millrace.kafka.group;
 
+import static java.util.Objects.requireNonNull;
 import static org.apache.kafka.common.GroupState.COMPLETING_REBALANCE;
 import static org.apache.kafka.common.GroupState.EMPTY;
 import static org.apache.kafka.common.GroupState.PREPARING_REBALANCE;
@@ -34,6 +35,7 @@ import org.apache.kafka.common.message.SyncGroupRequestData.SyncGroupRequestAssi
 import org.apache.kafka.common.message.SyncGroupResponseData;
 import org.apache.kafka.common.protocol.Errors;
 import org.apache.kafka.common.requests.JoinGroupRequest;
+import org.jspecify.annotations.Nullable;
 
 /**
  * The membership of one group under Kafka's classic rebalance protocol.
@@ -97,7 +99,9 @@ final class ClassicGroup {
   /** The expiry times of ids that were handed out but have not joined yet (KIP-394). */
   private final Map<String, Long> pendingIds = new HashMap<>();
 
+  @SuppressWarnings("NullAway.Init") // Set before its first use.
   private GroupState state;
+
   private String protocolType;
   private String protocol;
   private String leader;
@@ -163,7 +167,7 @@ final class ClassicGroup {
     return known.id().equals(id) ? rejoin(known, joining) : replace(known, joining, version);
   }
 
-  private void checkJoin(String type, ClassicMember joining, ClassicMember known) {
+  private void checkJoin(String type, ClassicMember joining, @Nullable ClassicMember known) {
     int sessionMillis = joining.image.getSessionTimeoutMillis();
     if (sessionMillis < MIN_SESSION_MILLIS || sessionMillis > MAX_SESSION_MILLIS) {
       throw Errors.INVALID_SESSION_TIMEOUT.exception();
@@ -263,7 +267,7 @@ final class ClassicGroup {
     enter(members.isEmpty() ? EMPTY : COMPLETING_REBALANCE);
     store();
     for (ClassicMember member : joined) {
-      Futures.forward(whenStored(joinResponse(member)), member.join);
+      Futures.forward(whenStored(joinResponse(member)), requireNonNull(member.join));
       member.join = null;
       member.lastSeenMillis = environment.nowMillis();
     }
@@ -283,7 +287,7 @@ final class ClassicGroup {
     return Collections.max(votes.entrySet(), Map.Entry.comparingByValue()).getKey();
   }
 
-  private Set<String> sharedProtocols(ClassicMember member, ClassicMember ignored) {
+  private Set<String> sharedProtocols(ClassicMember member, @Nullable ClassicMember ignored) {
     Set<String> shared = new HashSet<>(member.protocols());
     for (ClassicMember other : select(each -> each != ignored)) {
       shared.retainAll(new HashSet<>(other.protocols()));
@@ -352,7 +356,7 @@ final class ClassicGroup {
     enter(STABLE);
     store();
     for (ClassicMember member : select(each -> each.sync != null)) {
-      Futures.forward(whenStored(syncResponse(member)), member.sync);
+      Futures.forward(whenStored(syncResponse(member)), requireNonNull(member.sync));
       member.sync = null;
       member.lastSeenMillis = environment.nowMillis();
     }
@@ -409,7 +413,7 @@ final class ClassicGroup {
 
   /** Removes a member, and fails its waiting request with the error. */
   void evict(String id, Errors error) {
-    remove(members.get(id), error);
+    remove(requireNonNull(members.get(id)), error);
     rebalanceAndStore();
   }
 
@@ -544,7 +548,7 @@ final class ClassicGroup {
   }
 
   /** Returns the static member with this instance id, or null. */
-  ClassicMember byInstance(String instance) {
+  @Nullable ClassicMember byInstance(String instance) {
     List<ClassicMember> found =
         select(each -> instance != null && instance.equals(each.instance()));
     return found.isEmpty() ? null : found.get(0);
@@ -568,7 +572,7 @@ final class ClassicGroup {
   }
 
   /** Returns the member with this id, or null. */
-  ClassicMember member(String id) {
+  @Nullable ClassicMember member(String id) {
     return members.get(id);
   }
 

@@ -8,6 +8,7 @@ import java.util.concurrent.CompletableFuture;
 import org.apache.kafka.common.message.JoinGroupResponseData;
 import org.apache.kafka.common.message.SyncGroupResponseData;
 import org.apache.kafka.common.protocol.Errors;
+import org.jspecify.annotations.Nullable;
 
 /** A member of a {@link ClassicGroup}: its stored state, its session and its waiting requests. */
 final class ClassicMember {
@@ -19,10 +20,10 @@ final class ClassicMember {
   long commitConnectionId;
 
   /** The response to a waiting JoinGroup, or null. */
-  CompletableFuture<JoinGroupResponseData> join;
+  @Nullable CompletableFuture<JoinGroupResponseData> join;
 
   /** The response to a waiting SyncGroup, or null. */
-  CompletableFuture<SyncGroupResponseData> sync;
+  @Nullable CompletableFuture<SyncGroupResponseData> sync;
 
   ClassicMember(ClassicMemberImage image, long nowMillis) {
     this.image = image;
@@ -34,7 +35,7 @@ final class ClassicMember {
   }
 
   /** Returns the instance id of a static member, or null. */
-  String instance() {
+  @Nullable String instance() {
     return image.getInstance().isEmpty() ? null : image.getInstance();
   }
 

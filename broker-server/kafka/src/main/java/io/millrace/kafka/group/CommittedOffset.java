@@ -1,6 +1,7 @@
 package io.millrace.kafka.group;
 
 import io.millrace.protocol.message.TransactionRef;
+import org.jspecify.annotations.Nullable;
 
 /**
  * What a Kafka client commits for a partition.
@@ -9,7 +10,8 @@ import io.millrace.protocol.message.TransactionRef;
  * @param leaderEpoch the term of the last consumed record, or -1
  * @param transaction the transaction that the offset waits for, or null
  */
-record CommittedOffset(long offset, int leaderEpoch, String metadata, TransactionRef transaction) {
+record CommittedOffset(
+    long offset, int leaderEpoch, String metadata, @Nullable TransactionRef transaction) {
 
   CommittedOffset(long offset, int leaderEpoch, String metadata) {
     this(offset, leaderEpoch, metadata, null);

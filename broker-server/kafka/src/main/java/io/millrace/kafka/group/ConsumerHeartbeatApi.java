@@ -1,5 +1,6 @@
 package io.millrace.kafka.group;
 
+import static java.util.Objects.requireNonNull;
 import static java.util.Objects.requireNonNullElse;
 import static org.apache.kafka.common.requests.ConsumerGroupHeartbeatRequest.JOIN_GROUP_MEMBER_EPOCH;
 import static org.apache.kafka.common.requests.ConsumerGroupHeartbeatRequest.LEAVE_GROUP_MEMBER_EPOCH;
@@ -27,6 +28,7 @@ import org.apache.kafka.common.internals.Topic;
 import org.apache.kafka.common.message.ConsumerGroupHeartbeatRequestData;
 import org.apache.kafka.common.message.ConsumerGroupHeartbeatResponseData;
 import org.apache.kafka.common.protocol.Errors;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Handles ConsumerGroupHeartbeat (KIP-848): validates and authorizes it, resolves the subscription
@@ -41,7 +43,7 @@ final class ConsumerHeartbeatApi {
   private final Executor matcher;
 
   // Confined to the coordinator thread.
-  private MetadataState seen;
+  private @Nullable MetadataState seen;
   private Set<UUID> topicIds = Set.of();
   private long topicsVersion;
 
@@ -111,7 +113,7 @@ final class ConsumerHeartbeatApi {
    * @param matched the topics for its regular expression if it has waited for them, or else null
    */
   private CompletableFuture<ConsumerGroupHeartbeatResponseData> handle(
-      KafkaRequest<ConsumerGroupHeartbeatRequestData> request, Matches matched) {
+      KafkaRequest<ConsumerGroupHeartbeatRequestData> request, @Nullable Matches matched) {
     ConsumerGroupHeartbeatRequestData data = request.data();
     if (data.memberEpoch() == JOIN_GROUP_MEMBER_EPOCH) {
       return join(request, matched);
@@ -140,7 +142,7 @@ final class ConsumerHeartbeatApi {
 
   /** The first join marks the group's entry, after which the native coordinator admits it. */
   private CompletableFuture<ConsumerGroupHeartbeatResponseData> join(
-      KafkaRequest<ConsumerGroupHeartbeatRequestData> request, Matches matched) {
+      KafkaRequest<ConsumerGroupHeartbeatRequestData> request, @Nullable Matches matched) {
     String name = request.data().groupId();
     var group = coordinator.acquire(name, request.caller().user(), Errors.GROUP_ID_NOT_FOUND);
     if (group.migration.admitConsumer(
@@ -157,9 +159,9 @@ final class ConsumerHeartbeatApi {
   private CompletableFuture<ConsumerGroupHeartbeatResponseData> forward(
       KafkaRequest<ConsumerGroupHeartbeatRequestData> request,
       ConsumerMembers members,
-      MemberFields previous,
-      Matches matched) {
-    Matches matches = requireNonNullElse(matched, previous.matches());
+      @Nullable MemberFields previous,
+      @Nullable Matches matched) {
+    Matches matches = requireNonNullElse(matched, requireNonNull(previous).matches());
     String regex = requireNonNullElse(request.data().subscribedTopicRegex(), matches.regex());
     MetadataState state = coordinator.state();
     if (regex.isEmpty()) {

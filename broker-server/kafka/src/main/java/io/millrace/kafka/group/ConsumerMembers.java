@@ -1,5 +1,6 @@
 package io.millrace.kafka.group;
 
+import static java.util.Objects.requireNonNull;
 import static java.util.concurrent.CompletableFuture.completedFuture;
 import static java.util.concurrent.CompletableFuture.failedFuture;
 import static org.apache.kafka.common.requests.ConsumerGroupHeartbeatRequest.JOIN_GROUP_MEMBER_EPOCH;
@@ -36,6 +37,7 @@ import org.apache.kafka.common.message.ConsumerGroupHeartbeatResponseData.Assign
 import org.apache.kafka.common.message.LeaveGroupRequestData.MemberIdentity;
 import org.apache.kafka.common.message.LeaveGroupResponseData.MemberResponse;
 import org.apache.kafka.common.protocol.Errors;
+import org.jspecify.annotations.Nullable;
 
 /**
  * The members of one group that use {@code group.protocol=consumer} (KIP-848). The native
@@ -72,7 +74,7 @@ final class ConsumerMembers {
     long nowMillis();
 
     /** Returns the committed state of the group, or null. */
-    ConsumerGroupEntry entry();
+    @Nullable ConsumerGroupEntry entry();
 
     /** Returns the partitions that a member may own, and the epoch at which it got each. */
     Map<PartitionKey, Long> mayHold(String member);
@@ -87,7 +89,7 @@ final class ConsumerMembers {
   /** What the native session does not know about a member. */
   static final class Member {
     /** Null until its first heartbeat at this coordinator has succeeded. */
-    MemberFields fields;
+    @Nullable MemberFields fields;
 
     /** The epoch of the last response, or 0 before the first one. */
     private long epoch;
@@ -102,7 +104,7 @@ final class ConsumerMembers {
     private Set<PartitionKey> reported = Set.of();
 
     /** The last offer that asked the member to change its reported partitions, or null. */
-    private Offer lastChange;
+    private @Nullable Offer lastChange;
 
     /**
      * The number of responses sent since {@link #lastChange} was withdrawn. Every second one
@@ -134,7 +136,7 @@ final class ConsumerMembers {
   }
 
   /** Returns what is known about a member, or null if it has sent no heartbeat to this broker. */
-  Member get(String id) {
+  @Nullable Member get(String id) {
     Member member = members.get(id);
     return member == null || member.fields == null ? null : member;
   }
@@ -182,7 +184,8 @@ final class ConsumerMembers {
 
   /** The native coordinator responds to a new subscription at once, and rebalances afterwards. */
   private boolean isStored(String id, List<String> topics) {
-    return committed(id) != null && committed(id).subscription().topics().equals(topics);
+    return committed(id) != null
+        && requireNonNull(committed(id)).subscription().topics().equals(topics);
   }
 
   private void endWait(String id, Member member) {
@@ -196,18 +199,18 @@ final class ConsumerMembers {
    * this coordinator has not heard from it, the new one replaces it and fences its commits.
    */
   private void checkInstanceIsReleased(String id, String instance) {
-    MemberEntry owner = environment.entry().byInstance(instance);
+    MemberEntry owner = requireNonNull(environment.entry()).byInstance(instance);
     Member known = owner == null || owner.id().equals(id) ? null : get(owner.id());
     if (known != null && !known.departed) {
       throw Errors.UNRELEASED_INSTANCE_ID.exception(
           "Member %s of group %s is running as instance %s. Stop it, or use another group.instance.id"
-              .formatted(owner.id(), group, instance));
+              .formatted(requireNonNull(owner).id(), group, instance));
     }
   }
 
   /** Rejects a delayed heartbeat, whose list of partitions could release one that is in use. */
   private long checkEpoch(String id, int wireEpoch) {
-    long epoch = MemberEpochs.fromWire(wireEpoch, environment.entry().epoch());
+    long epoch = MemberEpochs.fromWire(wireEpoch, requireNonNull(environment.entry()).epoch());
     Member known = get(id);
     if (epoch == 0 || (known != null && epoch != known.epoch && epoch != known.requestEpoch)) {
       throw Errors.FENCED_MEMBER_EPOCH.exception(
@@ -288,7 +291,9 @@ final class ConsumerMembers {
     member.revocationDeadlineMillis =
         revoked.isEmpty()
             ? NEVER
-            : Math.min(member.revocationDeadlineMillis, now + member.fields.rebalanceMillis());
+            : Math.min(
+                member.revocationDeadlineMillis,
+                now + requireNonNull(member.fields).rebalanceMillis());
     if (now > member.revocationDeadlineMillis) {
       return fence(id, member);
     }
@@ -360,7 +365,7 @@ final class ConsumerMembers {
   private CompletableFuture<ConsumerGroupHeartbeatResponseData> fence(String id, Member member) {
     String problem =
         "Member %s has not released its revoked partitions within %s ms, and was removed"
-            .formatted(id, member.fields.rebalanceMillis());
+            .formatted(id, requireNonNull(member.fields).rebalanceMillis());
     return remove(id)
         .thenCompose(done -> failedFuture(Errors.FENCED_MEMBER_EPOCH.exception(problem)));
   }
@@ -405,7 +410,8 @@ final class ConsumerMembers {
   /** Removes a member for a tool, which names a static member by its instance id only. */
   CompletableFuture<MemberResponse> remove(MemberIdentity identity) {
     String instance = identity.groupInstanceId();
-    MemberEntry named = instance == null ? null : environment.entry().byInstance(instance);
+    MemberEntry named =
+        instance == null ? null : requireNonNull(environment.entry()).byInstance(instance);
     String id = identity.memberId().isEmpty() && named != null ? named.id() : identity.memberId();
     var result = new MemberResponse().setMemberId(identity.memberId()).setGroupInstanceId(instance);
     return Futures.orError(
@@ -414,7 +420,7 @@ final class ConsumerMembers {
   }
 
   /** Returns a committed member, or throws. A static member is looked up by its instance id. */
-  MemberEntry require(String id, String instance) {
+  MemberEntry require(String id, @Nullable String instance) {
     ConsumerGroupEntry entry = environment.entry();
     MemberEntry member =
         entry == null || !entry.usesConsumerProtocol()
@@ -498,7 +504,7 @@ final class ConsumerMembers {
   private void checkOwnership(
       String id, int wireEpoch, Collection<PartitionKey> partitions, Errors stale) {
     MemberEntry stored = require(id, null);
-    long epoch = MemberEpochs.fromWire(wireEpoch, environment.entry().epoch());
+    long epoch = MemberEpochs.fromWire(wireEpoch, requireNonNull(environment.entry()).epoch());
     Member known = get(id);
     if (epoch == 0 || (known != null && known.departed)) {
       throw stale.exception();
@@ -529,7 +535,7 @@ final class ConsumerMembers {
         .removeIf(each -> each.getValue().waiting == 0 && committed(each.getKey()) == null);
   }
 
-  private MemberEntry committed(String id) {
+  private @Nullable MemberEntry committed(String id) {
     ConsumerGroupEntry entry = environment.entry();
     return entry == null ? null : entry.members().get(id);
   }

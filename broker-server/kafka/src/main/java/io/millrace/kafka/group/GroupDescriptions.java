@@ -1,5 +1,7 @@
 package io.millrace.kafka.group;
 
+import static java.util.Objects.requireNonNull;
+
 import io.millrace.auth.Permission;
 import io.millrace.broker.cluster.metadata.state.ConsumerGroupEntry;
 import io.millrace.broker.cluster.metadata.state.MemberEntry;
@@ -79,7 +81,7 @@ final class GroupDescriptions {
 
   /** Returns the state of a group with {@code group.protocol=consumer}. */
   static GroupState stateOf(KafkaCoordinator.Group group) {
-    Collection<MemberEntry> members = group.entry().members().values();
+    Collection<MemberEntry> members = requireNonNull(group.entry()).members().values();
     if (group.membership.isRebalancing()) {
       return GroupState.RECONCILING;
     }
@@ -96,7 +98,7 @@ final class GroupDescriptions {
   static ConsumerGroupDescribeResponseData.DescribedGroup toKafka(
       KafkaCoordinator.Group group, MetadataState metadata, Caller caller) {
     ConsumerGroupEntry entry = group.entry();
-    int epoch = MemberEpochs.toWire(entry.epoch());
+    int epoch = MemberEpochs.toWire(requireNonNull(entry).epoch());
     var result =
         new ConsumerGroupDescribeResponseData.DescribedGroup()
             .setGroupState(stateOf(group).toString())
@@ -113,7 +115,7 @@ final class GroupDescriptions {
               .setMemberId(member.id())
               .setMemberType(CONSUMER_MEMBER)
               .setInstanceId(member.instance().isEmpty() ? null : member.instance())
-              .setRackId(fields.rack())
+              .setRackId(requireNonNull(fields).rack())
               .setMemberEpoch(known == null ? epoch : known.wireEpoch())
               .setClientId(member.clientId())
               .setClientHost(fields.host())

@@ -2,6 +2,7 @@ package io.millrace.kafka.group;
 
 import static io.millrace.broker.cluster.CoordinatorRuntime.NEVER;
 import static io.millrace.broker.common.Futures.inOrder;
+import static java.util.Objects.requireNonNull;
 
 import com.google.protobuf.Message;
 import io.millrace.broker.BrokerServices;
@@ -45,6 +46,7 @@ import org.apache.kafka.common.errors.ApiException;
 import org.apache.kafka.common.message.LeaveGroupRequestData.MemberIdentity;
 import org.apache.kafka.common.message.LeaveGroupResponseData.MemberResponse;
 import org.apache.kafka.common.protocol.Errors;
+import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -104,7 +106,7 @@ final class KafkaCoordinator
     }
 
     @Override
-    public ConsumerGroupEntry entry() {
+    public @Nullable ConsumerGroupEntry entry() {
       return KafkaCoordinator.this.entry(name);
     }
 
@@ -114,18 +116,19 @@ final class KafkaCoordinator
     }
 
     /** A deletion counts on the entry having no members, so it must not change. */
-    private ConsumerGroupEntry sharedEntry() {
+    private @Nullable ConsumerGroupEntry sharedEntry() {
       return usesConsumerProtocol() && !deleting ? entry() : null;
     }
 
     @Override
-    public PartitionKey resolve(TopicPartition partition) {
+    public @Nullable PartitionKey resolve(TopicPartition partition) {
       return KafkaCoordinator.this.resolve(partition.topic(), partition.partition());
     }
 
     @Override
     public boolean hasConsumerInstance(String instance) {
-      MemberEntry owner = usesConsumerProtocol() ? entry().byInstance(instance) : null;
+      MemberEntry owner =
+          usesConsumerProtocol() ? requireNonNull(entry()).byInstance(instance) : null;
       return owner != null && !ProxyMembers.isProxyMember(owner.id());
     }
 
@@ -221,7 +224,8 @@ final class KafkaCoordinator
      */
     void checkCommit(
         String id, String instance, int epoch, long connectionId, Set<PartitionKey> partitions) {
-      if (!migration.commitsAsClassic(id) && (epoch >= 0 || !entry().members().isEmpty())) {
+      if (!migration.commitsAsClassic(id)
+          && (epoch >= 0 || !requireNonNull(entry()).members().isEmpty())) {
         rejectOffsetsOfDeletedTopic(id, epoch, partitions);
         consumers.checkCommit(id, epoch, partitions);
         consumers.checkCommitOrder(id, connectionId);
@@ -239,7 +243,7 @@ final class KafkaCoordinator
     private void rejectOffsetsOfDeletedTopic(
         String id, int wireEpoch, Set<PartitionKey> partitions) {
       if (mayHold(id).keySet().stream().anyMatch(held -> state().topic(held.topicId()) == null)) {
-        long epoch = MemberEpochs.fromWire(wireEpoch, entry().epoch());
+        long epoch = MemberEpochs.fromWire(wireEpoch, requireNonNull(entry()).epoch());
         if (partitions.stream()
             .map(each -> state().topic(each.topicId()))
             .anyMatch(topic -> topic != null && topic.createdIndex() > epoch)) {
@@ -334,7 +338,7 @@ final class KafkaCoordinator
   }
 
   /** Returns the partition, or null if it does not exist. Thread-safe. */
-  PartitionKey resolve(String name, int index) {
+  @Nullable PartitionKey resolve(String name, int index) {
     TopicEntry topic = state().topic(name);
     return topic == null || topic.partition(index) == null
         ? null
@@ -345,7 +349,7 @@ final class KafkaCoordinator
     return metadata.state();
   }
 
-  ConsumerGroupEntry entry(String name) {
+  @Nullable ConsumerGroupEntry entry(String name) {
     return state().groups().get(name);
   }
 
@@ -441,7 +445,7 @@ final class KafkaCoordinator
   /**
    * Loads a group unless its cached state is current. Returns null if Kafka clients do not use it.
    */
-  private Group load(String name) {
+  private @Nullable Group load(String name) {
     ConsumerGroupEntry entry = entry(name);
     Group cached = groups.get(name);
     if (cached != null
@@ -463,7 +467,7 @@ final class KafkaCoordinator
 
   private void unload(String name) {
     Group group = groups.remove(name);
-    group.membership.close();
+    requireNonNull(group).membership.close();
     group.replicated.close();
     group.memory.set(0);
   }

@@ -11,6 +11,7 @@ import java.util.Map;
 import java.util.Optional;
 import java.util.UUID;
 import java.util.function.Predicate;
+import org.jspecify.annotations.Nullable;
 
 /**
  * What the coordinator knows about a group's offsets without asking their partitions.
@@ -36,7 +37,7 @@ final class KnownOffsets {
   private UsedPartitions used;
 
   /** The list that {@link #follow} has seen last. */
-  private UsedPartitions followed;
+  private @Nullable UsedPartitions followed;
 
   private final Map<PartitionKey, Optional<CommittedOffset>> committed = new HashMap<>();
   private final ByteBudget memory;
@@ -46,7 +47,7 @@ final class KnownOffsets {
    *
    * @param memory limits the remembered commits of all groups
    */
-  KnownOffsets(ConsumerGroupEntry entry, ByteBudget memory) {
+  KnownOffsets(@Nullable ConsumerGroupEntry entry, ByteBudget memory) {
     this.memory = memory;
     used = entry == null ? UsedPartitions.NONE : entry.used();
   }

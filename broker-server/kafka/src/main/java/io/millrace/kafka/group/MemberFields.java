@@ -1,5 +1,6 @@
 package io.millrace.kafka.group;
 
+import static java.util.Objects.requireNonNull;
 import static java.util.Objects.requireNonNullElse;
 
 import io.millrace.broker.cluster.metadata.state.MemberEntry;
@@ -7,6 +8,7 @@ import io.millrace.kafka.protocol.KafkaRequest;
 import java.util.List;
 import java.util.Map;
 import org.apache.kafka.common.message.ConsumerGroupHeartbeatRequestData;
+import org.jspecify.annotations.Nullable;
 
 /**
  * What a member with {@code group.protocol=consumer} has said about itself. A heartbeat has only
@@ -19,7 +21,7 @@ import org.apache.kafka.common.message.ConsumerGroupHeartbeatRequestData;
  */
 record MemberFields(
     String instance,
-    String rack,
+    @Nullable String rack,
     String clientId,
     String host,
     String user,
@@ -70,7 +72,7 @@ record MemberFields(
   }
 
   String nativeAssignor() {
-    return NATIVE_ASSIGNORS.get(assignor);
+    return requireNonNull(NATIVE_ASSIGNORS.get(assignor));
   }
 
   /** Applies a heartbeat, whose regular expression the caller has matched. */

@@ -1,5 +1,7 @@
 package io.millrace.kafka.group;
 
+import static java.util.Objects.requireNonNull;
+
 import io.millrace.auth.Permission;
 import io.millrace.broker.cluster.metadata.state.ConsumerGroupEntry;
 import io.millrace.broker.cluster.metadata.state.PartitionKey;
@@ -47,6 +49,7 @@ import org.apache.kafka.common.message.OffsetFetchResponseData.OffsetFetchRespon
 import org.apache.kafka.common.protocol.Errors;
 import org.apache.kafka.common.requests.OffsetFetchRequest;
 import org.apache.kafka.common.requests.OffsetFetchResponse;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Handles OffsetCommit, OffsetFetch and OffsetDelete. A commit or a deletion arrives on the
@@ -78,7 +81,9 @@ record OffsetApis(KafkaCoordinator coordinator) {
           .thenAccept(
               errors ->
                   setters.forEach(
-                      each -> each.getValue().accept(errors.get(each.getKey()).code())));
+                      each ->
+                          each.getValue()
+                              .accept(requireNonNull(errors.get(each.getKey())).code())));
     }
   }
 
@@ -140,10 +145,10 @@ record OffsetApis(KafkaCoordinator coordinator) {
       result.setErrorCode(problem.code());
     } else if (offset == NO_OFFSET) {
       // Some clients commit this to reset a group.
-      writes.add(partition, Optional.empty(), result::setErrorCode);
+      writes.add(requireNonNull(partition), Optional.empty(), result::setErrorCode);
     } else {
       writes.add(
-          partition,
+          requireNonNull(partition),
           Optional.of(
               new CommittedOffset(offset, Math.max(-1, item.committedLeaderEpoch()), metadata)),
           result::setErrorCode);
@@ -152,7 +157,8 @@ record OffsetApis(KafkaCoordinator coordinator) {
   }
 
   /** Checks one entry of a commit. The partition is null if it does not exist. */
-  static Errors checkCommit(Caller caller, String topic, PartitionKey partition, String metadata) {
+  static Errors checkCommit(
+      Caller caller, String topic, @Nullable PartitionKey partition, String metadata) {
     if (!caller.authorize(Permission.TOPIC_READ, topic)) {
       return Errors.TOPIC_AUTHORIZATION_FAILED;
     }
@@ -321,8 +327,7 @@ record OffsetApis(KafkaCoordinator coordinator) {
           .forEach(subscribed::add);
     }
     if (group.usesConsumerProtocol()) {
-      group
-          .entry()
+      requireNonNull(group.entry())
           .members()
           .values()
           .forEach(each -> subscribed.addAll(each.subscription().topics()));

@@ -13,6 +13,7 @@ import org.apache.kafka.common.TopicPartition;
 import org.apache.kafka.common.errors.ApiException;
 import org.apache.kafka.common.errors.InvalidRequestException;
 import org.apache.kafka.common.protocol.Errors;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Moves a group between the classic and the consumer protocol while it has members (KIP-848).
@@ -40,7 +41,7 @@ final class ProtocolMigration {
   /** The group's view of the outside world. */
   interface Environment extends ConsumerMembers.Environment {
     /** Returns null if the partition does not exist. */
-    PartitionKey resolve(TopicPartition partition);
+    @Nullable PartitionKey resolve(TopicPartition partition);
 
     /** Charges the size that the membership is about to have, or throws if it does not fit. */
     void reserve(long bytes);
@@ -158,7 +159,7 @@ final class ProtocolMigration {
     try {
       return proxyMembers.create(member);
     } catch (InvalidRequestException e) {
-      throw cannotMix(member, error, e.getMessage());
+      throw cannotMix(member, error, String.valueOf(e.getMessage()));
     }
   }
 

@@ -2,6 +2,7 @@ package io.millrace.kafka.group;
 
 import static io.millrace.broker.common.Futures.byKey;
 import static io.millrace.broker.common.Futures.inOrder;
+import static java.util.Objects.requireNonNull;
 import static java.util.concurrent.CompletableFuture.completedFuture;
 
 import io.millrace.broker.cluster.metadata.state.MemberEntry;
@@ -89,7 +90,7 @@ final class ProxyMembers {
 
   /** Returns whether a classic member's proxy member is in the committed entry. */
   boolean existsFor(String id) {
-    return environment.entry().members().containsKey(ID_PREFIX + id);
+    return requireNonNull(environment.entry()).members().containsKey(ID_PREFIX + id);
   }
 
   /**
@@ -108,7 +109,7 @@ final class ProxyMembers {
   /** Starts a round of heartbeats if one is due. */
   void tick() {
     long now = environment.nowMillis();
-    long epoch = environment.entry().epoch();
+    long epoch = requireNonNull(environment.entry()).epoch();
     if (roundInProgress || !classic.isSettled() || (now < nextRoundMillis && epoch == roundEpoch)) {
       return;
     }
@@ -135,7 +136,7 @@ final class ProxyMembers {
           Futures.orError(() -> heartbeat(member), error -> new Offer(List.of(), error.error())));
     }
     var removals =
-        environment.entry().members().keySet().stream()
+        requireNonNull(environment.entry()).members().keySet().stream()
             .filter(id -> isProxyMember(id) && !offers.containsKey(memberId(id)))
             .map(id -> consumers.remove(id).handle((done, failure) -> Futures.errorCode(failure)))
             .toList();
@@ -177,7 +178,7 @@ final class ProxyMembers {
     List<SyncGroupRequestAssignment> assignments = new ArrayList<>();
     boolean changed = false;
     for (ClassicMember member : classic.members()) {
-      List<TopicPartition> offered = offers.get(member.id()).partitions;
+      List<TopicPartition> offered = requireNonNull(offers.get(member.id())).partitions;
       changed |= !resolve(offered).equals(resolve(assigned(member)));
       assignments.add(
           new SyncGroupRequestAssignment()

@@ -2,6 +2,7 @@ package io.millrace.kafka.group;
 
 import static io.millrace.broker.common.Futures.byKey;
 import static io.millrace.broker.common.Futures.inOrder;
+import static java.util.Objects.requireNonNull;
 
 import io.millrace.broker.cluster.message.MetadataCommand;
 import io.millrace.broker.cluster.metadata.message.ClassicGroupImage;
@@ -32,6 +33,7 @@ import java.util.concurrent.CompletableFuture;
 import java.util.function.Supplier;
 import java.util.stream.Collectors;
 import org.apache.kafka.common.protocol.Errors;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Writes one group's membership and offsets to its {@link GroupStorage}, in order.
@@ -96,7 +98,7 @@ final class ReplicatedGroup {
   private final Map<PartitionKey, Write> inFlight = new HashMap<>();
 
   /** Completes when the next entry is applied. Null if the membership has not changed. */
-  private CompletableFuture<Void> nextStore;
+  private @Nullable CompletableFuture<Void> nextStore;
 
   /** The partitions whose first write waits until the entry lists them as used. */
   private final Set<PartitionKey> unlisted = new HashSet<>();
@@ -113,7 +115,7 @@ final class ReplicatedGroup {
    */
   ReplicatedGroup(
       String name,
-      ConsumerGroupEntry entry,
+      @Nullable ConsumerGroupEntry entry,
       Supplier<ConsumerGroupEntry> sharedEntry,
       GroupStorage storage,
       ByteBudget memory) {
@@ -351,7 +353,7 @@ final class ReplicatedGroup {
       needsNewEpoch = true;
     }
     Write write = inFlight.remove(partition);
-    if (write.isStaged()) {
+    if (requireNonNull(write).isStaged()) {
       known.forget(partition); // Only the partition learns whether the offset takes effect.
     } else if (result.code() == ErrorCode.NONE && !closed) {
       known.remember(partition, write.offset);
@@ -369,7 +371,7 @@ final class ReplicatedGroup {
   }
 
   /** Returns whether this object has failed, or a native request has changed the entry. */
-  boolean isStale(ConsumerGroupEntry entry) {
+  boolean isStale(@Nullable ConsumerGroupEntry entry) {
     return closed || (!appending && epoch() != (entry == null ? 0 : entry.epoch()));
   }
 

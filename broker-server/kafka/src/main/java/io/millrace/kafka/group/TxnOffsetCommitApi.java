@@ -1,5 +1,7 @@
 package io.millrace.kafka.group;
 
+import static java.util.Objects.requireNonNull;
+
 import io.millrace.auth.Permission;
 import io.millrace.broker.cluster.metadata.state.PartitionKey;
 import io.millrace.kafka.protocol.Futures;
@@ -22,6 +24,7 @@ import org.apache.kafka.common.message.TxnOffsetCommitResponseData;
 import org.apache.kafka.common.message.TxnOffsetCommitResponseData.TxnOffsetCommitResponsePartition;
 import org.apache.kafka.common.message.TxnOffsetCommitResponseData.TxnOffsetCommitResponseTopic;
 import org.apache.kafka.common.protocol.Errors;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Handles TxnOffsetCommit: adds the input partitions to the transaction, and stages the offsets in
@@ -44,7 +47,7 @@ record TxnOffsetCommitApi(KafkaCoordinator groups, TransactionCalls transactions
 
   /** A valid entry of the request, and its place in the response. */
   private record Item(
-      PartitionKey partition,
+      @Nullable PartitionKey partition,
       TxnOffsetCommitRequestPartition request,
       TxnOffsetCommitResponsePartition result) {
 
@@ -79,7 +82,7 @@ record TxnOffsetCommitApi(KafkaCoordinator groups, TransactionCalls transactions
               for (Item item : items) {
                 short code =
                     failure == null
-                        ? results.get(item.partition).code()
+                        ? requireNonNull(results.get(item.partition)).code()
                         : Futures.errorCode(failure);
                 boolean abortable =
                     code == Errors.INVALID_TXN_STATE.code()

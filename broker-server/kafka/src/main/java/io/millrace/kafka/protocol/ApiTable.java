@@ -8,6 +8,7 @@ import org.apache.kafka.common.message.ApiVersionsResponseData;
 import org.apache.kafka.common.message.ApiVersionsResponseData.ApiVersion;
 import org.apache.kafka.common.protocol.ApiKeys;
 import org.apache.kafka.common.protocol.ApiMessage;
+import org.jspecify.annotations.Nullable;
 
 /**
  * The supported Kafka APIs, with their versions and handlers. The ApiVersions response is derived
@@ -54,7 +55,7 @@ public final class ApiTable {
 
   /** Returns the handler, or null if the API or its version is not supported. */
   @SuppressWarnings("unchecked") // The key determines the class of the decoded request.
-  Handler<ApiMessage> find(ApiKeys key, short version) {
+  @Nullable Handler<ApiMessage> find(ApiKeys key, short version) {
     Api api = apis.get(key);
     return api == null || version < api.versions.minVersion() || version > api.versions.maxVersion()
         ? null

@@ -15,6 +15,7 @@ import org.apache.kafka.common.protocol.types.Schema;
 import org.apache.kafka.common.protocol.types.Type;
 import org.apache.kafka.common.requests.AbstractRequest;
 import org.apache.kafka.common.utils.ImplicitLinkedHashCollection.Element;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Limits the memory and time needed to decode one request. Kafka's generated classes trust any
@@ -113,7 +114,7 @@ final class BoundedReader extends ByteBufferAccessor {
   private final ApiKeys api;
   private final short version;
   private final ArrayLimits limits;
-  private final Table<?, ?> outerTable;
+  private final @Nullable Table<?, ?> outerTable;
   private final IntSupplier clusterSize;
   private final long budgetBytes;
   private List<? extends Decoded<?>> hidden = List.of();

@@ -1,5 +1,7 @@
 package io.millrace.kafka.protocol;
 
+import static java.util.Objects.requireNonNull;
+
 import io.millrace.auth.Authorizer;
 import io.millrace.auth.Permission;
 import io.millrace.auth.Principal;
@@ -9,13 +11,14 @@ import org.apache.kafka.common.acl.AclOperation;
 import org.apache.kafka.common.protocol.ApiKeys;
 import org.apache.kafka.common.protocol.Errors;
 import org.apache.kafka.common.resource.ResourceType;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Asks the broker's {@link Authorizer} on behalf of one request. Thread-safe.
  *
  * @param principal the user; null before the login, or if authentication is disabled
  */
-public record Caller(Authorizer authorizer, Principal principal, ApiKeys api) {
+public record Caller(Authorizer authorizer, @Nullable Principal principal, ApiKeys api) {
 
   /** The permission that stands for each of Kafka's operations on a type of resource. */
   private static final Map<ResourceType, Map<AclOperation, Permission>> OPERATIONS =
@@ -49,7 +52,7 @@ public record Caller(Authorizer authorizer, Principal principal, ApiKeys api) {
 
   /** Returns what the user may do with a resource, as one bit for each operation (KIP-430). */
   public int authorizedOperations(ResourceType type, String name) {
-    return OPERATIONS.get(type).entrySet().stream()
+    return requireNonNull(OPERATIONS.get(type)).entrySet().stream()
         .filter(operation -> allows(operation.getValue(), name))
         .mapToInt(operation -> 1 << operation.getKey().code())
         .sum();

@@ -25,6 +25,7 @@ import org.apache.kafka.common.message.SaslHandshakeRequestData;
 import org.apache.kafka.common.message.SaslHandshakeResponseData;
 import org.apache.kafka.common.protocol.ApiKeys;
 import org.apache.kafka.common.protocol.Errors;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Identifies the users of Kafka connections. A client selects SCRAM or PLAIN with SaslHandshake,
@@ -45,7 +46,7 @@ public final class KafkaLogin {
 
   private final Authorizer authorizer;
   private final Authenticator authenticator;
-  private final Executor hashing;
+  private final @Nullable Executor hashing;
   private final List<String> mechanisms;
   private final Map<Connection, Handshake> handshakes = new ConcurrentHashMap<>();
 
@@ -54,7 +55,8 @@ public final class KafkaLogin {
    *
    * @param hashing checks plain passwords. Null disables PLAIN, which must not be used without TLS.
    */
-  public KafkaLogin(Authorizer authorizer, Authenticator authenticator, Executor hashing) {
+  public KafkaLogin(
+      Authorizer authorizer, Authenticator authenticator, @Nullable Executor hashing) {
     this.authorizer = authorizer;
     this.authenticator = authenticator;
     this.hashing = hashing;

@@ -1,5 +1,6 @@
 package io.millrace.kafka.protocol;
 
+import static java.util.Objects.requireNonNull;
 import static java.util.concurrent.CompletableFuture.completedFuture;
 
 import io.micrometer.core.instrument.MeterRegistry;
@@ -110,7 +111,7 @@ public final class KafkaProtocol implements OrderedProtocol {
       request = in.readBody();
     } catch (RuntimeException e) {
       return caller == null && e instanceof CloseConnectionException
-          ? close(connection, "Unauthenticated Kafka request", e.getMessage())
+          ? close(connection, "Unauthenticated Kafka request", String.valueOf(e.getMessage()))
           : close(connection, "Invalid Kafka request", (key == null ? "" : key.name + ": ") + e);
     }
     return serve(connection, caller, header, request, in.heapBytes());
@@ -135,14 +136,14 @@ public final class KafkaProtocol implements OrderedProtocol {
     Timer.Sample started = Timer.start();
     CompletableFuture<Response> response =
         call(connection, caller, header, request)
-            .exceptionally(failure -> errorResponse(request, failure.getCause()))
+            .exceptionally(failure -> errorResponse(request, requireNonNull(failure.getCause())))
             .thenApply(body -> encode(header, request, body, release))
             .whenComplete(
                 (encoded, failure) -> {
                   started.stop(timerOf(header.apiKey()));
                   if (failure != null) {
                     release.run();
-                    logClose(connection, header.apiKey(), failure.getCause());
+                    logClose(connection, header.apiKey(), requireNonNull(failure.getCause()));
                   }
                 });
     return new Exchange(response, withinBudget && PIPELINED.contains(header.apiKey()));
@@ -163,7 +164,8 @@ public final class KafkaProtocol implements OrderedProtocol {
             .whenComplete(
                 (sent, failure) -> {
                   if (failure != null) {
-                    logClose(connection, ApiKeys.SASL_AUTHENTICATE, failure.getCause());
+                    logClose(
+                        connection, ApiKeys.SASL_AUTHENTICATE, requireNonNull(failure.getCause()));
                   }
                 });
     return new Exchange(response, false);

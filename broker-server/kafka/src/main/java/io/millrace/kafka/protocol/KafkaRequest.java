@@ -5,6 +5,7 @@ import io.millrace.broker.cluster.metadata.state.BrokerEntry;
 import io.millrace.broker.cluster.metadata.state.ClientAddresses;
 import io.millrace.broker.config.HostPort;
 import org.apache.kafka.common.protocol.ApiMessage;
+import org.jspecify.annotations.Nullable;
 
 /**
  * A decoded request. Record batches in the data are valid only until the handler returns.
@@ -18,7 +19,7 @@ public record KafkaRequest<T extends ApiMessage>(
     T data, short version, String clientId, Connection connection, Caller caller) {
 
   /** Returns the address at which this client reaches a broker, or null if it has no Kafka port. */
-  public HostPort addressOf(BrokerEntry broker) {
+  public @Nullable HostPort addressOf(BrokerEntry broker) {
     HostPort address = broker.kafkaAddress();
     return address != null && connection.isForwarded()
         ? ClientAddresses.orLoopback(broker.addresses().kafkaForwarded(), address.port())

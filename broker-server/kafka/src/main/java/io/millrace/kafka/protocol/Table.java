@@ -37,6 +37,7 @@ import org.apache.kafka.common.protocol.ApiKeys;
 import org.apache.kafka.common.protocol.Readable;
 import org.apache.kafka.common.utils.ImplicitLinkedHashCollection;
 import org.apache.kafka.common.utils.ImplicitLinkedHashCollection.Element;
+import org.jspecify.annotations.Nullable;
 
 /**
  * An array of a request that can be long, and that Kafka's classes keep in a hash table. Tables
@@ -58,7 +59,7 @@ record Table<S, E extends Element>(
   }
 
   /** Returns the table in the supported versions of a request, or null if they have none. */
-  static Table<?, ?> of(ApiKeys api) {
+  static @Nullable Table<?, ?> of(ApiKeys api) {
     return switch (api) {
       case PRODUCE -> new Table<>(ProduceRequestData::topicData, TopicProduceData::new);
       case OFFSET_FOR_LEADER_EPOCH ->

@@ -1,5 +1,6 @@
 package io.millrace.kafka.records;
 
+import static java.util.Objects.requireNonNull;
 import static java.util.concurrent.CompletableFuture.completedFuture;
 
 import io.millrace.auth.Permission;
@@ -130,7 +131,8 @@ public record LogOffsetApis(BrokerServices broker, Partitions partitions) {
           if (byTime && found.timestampMillis() < 0) {
             return result.setOffset(-1).setTimestamp(found.timestampMillis());
           }
-          long term = leader.partition().log().epochs().termOfOffset(found.offset());
+          long term =
+              requireNonNull(leader.partition()).log().epochs().termOfOffset(found.offset());
           return result
               .setOffset(found.offset())
               .setLeaderEpoch(term == 0 ? -1 : (int) term)

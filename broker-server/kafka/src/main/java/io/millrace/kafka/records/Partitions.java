@@ -17,6 +17,7 @@ import java.util.regex.Pattern;
 import org.apache.kafka.common.TopicPartition;
 import org.apache.kafka.common.Uuid;
 import org.apache.kafka.common.protocol.Errors;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Finds local partitions by topic name or id, and checks the leader epochs of requests (KIP-320).
@@ -30,7 +31,7 @@ public record Partitions(BrokerServices broker) {
   private static final Pattern DIGITS = Pattern.compile("\\d{1,10}");
 
   /** The result of a lookup. The partition is null unless the error is NONE. */
-  public record Leader(Partition partition, Errors error) {}
+  public record Leader(@Nullable Partition partition, Errors error) {}
 
   /**
    * Finds a partition that this broker leads and the caller may use. A negative epoch matches any
@@ -59,7 +60,7 @@ public record Partitions(BrokerServices broker) {
         : new Leader(null, Errors.TOPIC_AUTHORIZATION_FAILED);
   }
 
-  private Leader leader(TopicEntry topic, int number, int epoch) {
+  private Leader leader(@Nullable TopicEntry topic, int number, int epoch) {
     if (topic == null || topic.partition(number) == null) {
       return new Leader(null, Errors.UNKNOWN_TOPIC_OR_PARTITION);
     }

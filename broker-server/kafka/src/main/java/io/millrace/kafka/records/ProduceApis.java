@@ -1,5 +1,7 @@
 package io.millrace.kafka.records;
 
+import static java.util.Objects.requireNonNull;
+
 import com.google.protobuf.ByteString;
 import io.millrace.auth.Authorizer;
 import io.millrace.auth.Permission;
@@ -40,6 +42,7 @@ import org.apache.kafka.common.protocol.ApiKeys;
 import org.apache.kafka.common.protocol.Errors;
 import org.apache.kafka.common.record.internal.MemoryRecords;
 import org.apache.kafka.common.requests.ApiError;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Handles Produce. Batches take the same path as native ones, so {@code acks=1} waits for a
@@ -54,7 +57,8 @@ public final class ProduceApis {
   private static final int FIRST_VERSION_THAT_ADDS_PARTITIONS = 12;
 
   /** Identifies a batch without retaining it. The id is null without idempotence. */
-  private record Target(String topic, int partition, BatchId id, RecordErrors recordErrors) {}
+  private record Target(
+      String topic, int partition, @Nullable BatchId id, @Nullable RecordErrors recordErrors) {}
 
   private final BrokerServices broker;
   private final Partitions partitions;
@@ -166,7 +170,10 @@ public final class ProduceApis {
             result -> {
               if (result.status().code() == ErrorCode.UNKNOWN_PRODUCER
                   && unknownProducers.mayResume(
-                      target.topic, target.partition, target.id, partition.leaderTerm())) {
+                      target.topic,
+                      target.partition,
+                      requireNonNull(target.id),
+                      partition.leaderTerm())) {
                 partition.appendTrusted(batch, RESUME, respond);
               } else {
                 respond.accept(result);
@@ -186,7 +193,7 @@ public final class ProduceApis {
             : toResult(target, ErrorCode.NONE, null);
     response.setBaseOffset(result.baseOffset()).setLogStartOffset(partition.logStartOffset());
     if (result.status().code() == ErrorCode.INVALID_BATCH) {
-      target.recordErrors.add(response, batch, partition.rules().limits());
+      requireNonNull(target.recordErrors).add(response, batch, partition.rules().limits());
     }
     if (!result.status().isOk() || appendTime(batch) == BatchHeader.NO_TIMESTAMP) {
       done.accept(response);
@@ -255,7 +262,8 @@ public final class ProduceApis {
     return ByteBuffer.allocate(records.sizeInBytes()).put(records.buffer()).flip();
   }
 
-  private PartitionProduceResponse toResult(Target target, ErrorCode code, String message) {
+  private PartitionProduceResponse toResult(
+      Target target, ErrorCode code, @Nullable String message) {
     Errors error = KafkaErrors.ofWrite(code);
     if (target.id != null) {
       if (error != Errors.NONE) {

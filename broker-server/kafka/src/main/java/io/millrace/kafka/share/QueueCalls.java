@@ -32,12 +32,13 @@ import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.Supplier;
 import org.apache.kafka.common.protocol.Errors;
+import org.jspecify.annotations.Nullable;
 
 /** Administers the queues behind share groups, and translates their errors. Thread-safe. */
 record QueueCalls(BrokerServices broker, QueueApis apis) {
 
   /** Returns a group's queue on a topic, or null. */
-  QueueInfo find(String group, String topic) {
+  @Nullable QueueInfo find(String group, String topic) {
     return QueueApis.queueOf(broker.metadata().state(), group, topic);
   }
 

@@ -2,6 +2,7 @@ package io.millrace.kafka.share;
 
 import static io.millrace.broker.common.Futures.inOrder;
 import static java.nio.charset.StandardCharsets.UTF_8;
+import static java.util.Objects.requireNonNull;
 import static java.util.concurrent.CompletableFuture.completedFuture;
 import static java.util.concurrent.CompletableFuture.failedFuture;
 import static org.apache.kafka.common.requests.ShareRequestMetadata.FINAL_EPOCH;
@@ -233,7 +234,7 @@ final class ShareFetchApis {
   }
 
   private static Uuid topicIdOf(Delivery delivery) {
-    return Ids.toKafka(Uuids.of(delivery.source().queue().getTopicId()));
+    return Ids.toKafka(Uuids.of(requireNonNull(delivery.source()).queue().getTopicId()));
   }
 
   /** Returns a partition's queue. Throws unless it is led here, and the user may consume it. */

@@ -1,5 +1,6 @@
 package io.millrace.kafka.share;
 
+import static java.util.Objects.requireNonNull;
 import static java.util.concurrent.CompletableFuture.completedFuture;
 import static org.apache.kafka.common.requests.ShareGroupHeartbeatRequest.JOIN_GROUP_MEMBER_EPOCH;
 import static org.apache.kafka.common.requests.ShareGroupHeartbeatRequest.LEAVE_GROUP_MEMBER_EPOCH;
@@ -45,6 +46,7 @@ import org.apache.kafka.common.message.ShareGroupHeartbeatResponseData;
 import org.apache.kafka.common.protocol.ApiKeys;
 import org.apache.kafka.common.protocol.Errors;
 import org.apache.kafka.common.resource.ResourceType;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Registers the share group APIs, and keeps the members of all share groups while this broker is
@@ -91,7 +93,7 @@ public final class ShareGroups implements CoordinatorRuntime.Coordinator {
    * @param topicId null if the topic did not exist
    * @param queueId 0 if there was no queue, and so no partition to assign
    */
-  private record Assigned(UUID topicId, long queueId, int partitionCount) {
+  private record Assigned(@Nullable UUID topicId, long queueId, int partitionCount) {
 
     List<Integer> partitions() {
       return IntStream.range(0, partitionCount).boxed().toList();
@@ -231,7 +233,7 @@ public final class ShareGroups implements CoordinatorRuntime.Coordinator {
    * on with a new queue that silently lacks the old one's jobs and settings, such as key order. It
    * stays in the group until it leaves or expires, so that a repeated heartbeat fails too.
    */
-  private QueueInfo checkedQueue(
+  private @Nullable QueueInfo checkedQueue(
       ShareGroupHeartbeatRequestData data, String topicName, MetadataState state) {
     QueueInfo queue = QueueApis.queueOf(state, data.groupId(), topicName);
     TopicEntry topic = state.topic(topicName);
@@ -239,7 +241,7 @@ public final class ShareGroups implements CoordinatorRuntime.Coordinator {
     Assigned had = before == null ? null : before.topics.get(topicName);
     boolean hadThisTopic =
         had != null && had.queueId != 0 && topic != null && topic.id().equals(had.topicId);
-    if (hadThisTopic && (queue == null || queue.getId() != had.queueId)) {
+    if (hadThisTopic && (queue == null || queue.getId() != requireNonNull(had).queueId)) {
       throw Errors.GROUP_ID_NOT_FOUND.exception(
           "The queue of %s on topic %s was deleted while this consumer was using it. Create it again, and start a new consumer"
               .formatted(data.groupId(), topicName));
@@ -297,11 +299,12 @@ public final class ShareGroups implements CoordinatorRuntime.Coordinator {
           name,
           queue == null
               ? new Assigned(topic == null ? null : topic.id(), 0, 0)
-              : new Assigned(topic.id(), queue.getId(), topic.settings().getPartitions()));
+              : new Assigned(
+                  requireNonNull(topic).id(), queue.getId(), topic.settings().getPartitions()));
     }
     Member before = membersOf(data.groupId()).get(data.memberId());
     boolean changed = before == null || !before.topics.equals(assigned);
-    int epoch = Math.max(1, changed ? data.memberEpoch() + 1 : before.epoch);
+    int epoch = Math.max(1, changed ? data.memberEpoch() + 1 : requireNonNull(before).epoch);
     var member =
         new Member(
             data.rackId() == null && before != null ? before.rack : data.rackId(),
@@ -324,7 +327,7 @@ public final class ShareGroups implements CoordinatorRuntime.Coordinator {
       if (each.queueId != 0) {
         var partitions =
             new ShareGroupHeartbeatResponseData.TopicPartitions()
-                .setTopicId(Ids.toKafka(each.topicId))
+                .setTopicId(Ids.toKafka(requireNonNull(each.topicId)))
                 .setPartitions(each.partitions());
         response.assignment().topicPartitions().add(partitions);
       }
@@ -334,7 +337,7 @@ public final class ShareGroups implements CoordinatorRuntime.Coordinator {
 
   /** Charges a member to the memory of all groups. */
   private Quota.Charge reserve(
-      KafkaRequest<ShareGroupHeartbeatRequestData> request, Member before, int topics) {
+      KafkaRequest<ShareGroupHeartbeatRequestData> request, @Nullable Member before, int topics) {
     String group = request.data().groupId();
     try {
       Limit.CLIENT_ID_CHARS.check(request.clientId().length());
@@ -358,7 +361,7 @@ public final class ShareGroups implements CoordinatorRuntime.Coordinator {
 
   private synchronized void remove(String group, String id) {
     if (membersOf(group).containsKey(id)) {
-      groups.get(group).remove(id).memory.set(0);
+      requireNonNull(requireNonNull(groups.get(group)).remove(id)).memory.set(0);
       if (groups.get(group).isEmpty()) {
         groups.remove(group);
       }
@@ -368,8 +371,8 @@ public final class ShareGroups implements CoordinatorRuntime.Coordinator {
   /** Removes the silent members. */
   private synchronized void expire(long now) {
     for (String group : List.copyOf(groups.keySet())) {
-      for (String id : List.copyOf(groups.get(group).keySet())) {
-        if (now >= groups.get(group).get(id).expiryMillis) {
+      for (String id : List.copyOf(requireNonNull(groups.get(group)).keySet())) {
+        if (now >= requireNonNull(groups.get(group).get(id)).expiryMillis) {
           remove(group, id);
         }
       }
@@ -475,7 +478,7 @@ public final class ShareGroups implements CoordinatorRuntime.Coordinator {
             caller.require(Permission.TOPIC_DESCRIBE, topic);
             var partitions =
                 new ShareGroupDescribeResponseData.TopicPartitions()
-                    .setTopicId(Ids.toKafka(assigned.topicId))
+                    .setTopicId(Ids.toKafka(requireNonNull(assigned.topicId)))
                     .setTopicName(topic)
                     .setPartitions(assigned.partitions());
             described.assignment().topicPartitions().add(partitions);

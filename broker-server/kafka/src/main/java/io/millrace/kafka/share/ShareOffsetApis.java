@@ -40,6 +40,7 @@ import org.apache.kafka.common.message.DescribeShareGroupOffsetsResponseData.Des
 import org.apache.kafka.common.message.DescribeShareGroupOffsetsResponseData.DescribeShareGroupOffsetsResponseTopic;
 import org.apache.kafka.common.protocol.ApiKeys;
 import org.apache.kafka.common.protocol.Errors;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Lets Kafka's tools describe, reset and delete the progress of a share group. A partition's start
@@ -56,7 +57,7 @@ record ShareOffsetApis(
     apis.add(ApiKeys.DELETE_SHARE_GROUP_OFFSETS, 0, 0, this::delete);
   }
 
-  private TopicEntry topic(String name) {
+  private @Nullable TopicEntry topic(String name) {
     return queues.broker().metadata().state().topic(name);
   }
 

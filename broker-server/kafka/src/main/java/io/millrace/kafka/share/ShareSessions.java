@@ -14,6 +14,7 @@ import org.apache.kafka.common.message.ShareFetchRequestData;
 import org.apache.kafka.common.message.ShareFetchRequestData.FetchPartition;
 import org.apache.kafka.common.protocol.Errors;
 import org.apache.kafka.common.requests.ShareRequestMetadata;
+import org.jspecify.annotations.Nullable;
 
 /**
  * The share sessions of one broker. A session remembers which partitions a member fetches here,
@@ -72,7 +73,7 @@ final class ShareSessions {
     session.stopWatchingConnection = connection.onClose(() -> close(session));
   }
 
-  private synchronized void close(Session session) {
+  private synchronized void close(@Nullable Session session) {
     if (session != null && byKey.remove(session.key, session)) {
       byConnection.remove(session.connectionId);
       session.stopWatchingConnection.run();

@@ -10,6 +10,7 @@ import java.util.Deque;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Future;
 import java.util.function.Consumer;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Replicates a dispatcher's changes in order. One log entry is in flight at a time, and the changes
@@ -38,7 +39,7 @@ final class ChangeBatcher {
   private final Deque<Waiter> waiters = new ArrayDeque<>();
 
   /** The timer that ends the linger, or null if changes are proposed at once. */
-  private Future<?> lingering;
+  private @Nullable Future<?> lingering;
 
   private long added;
   private long committed;

@@ -1,5 +1,7 @@
 package io.millrace.queue.engine;
 
+import static java.util.Objects.requireNonNull;
+
 import io.millrace.broker.cluster.LeaderCaller;
 import io.millrace.broker.cluster.MetadataService;
 import io.millrace.broker.cluster.metadata.state.PartitionKey;
@@ -120,7 +122,8 @@ public record DeadLetterWriter(
     var writer = new BatchWriter(codec == Compression.NONE ? Compression.GZIP : codec, batchBytes);
     for (long offset : offsets) {
       RecordCursor record = log.read(offset);
-      List<Header> failure = headers(queue, partition, record, state.delivery(offset));
+      List<Header> failure =
+          headers(queue, partition, record, requireNonNull(state.delivery(offset)));
       if (!writer.tryAppendCopy(record, DROPPED_HEADERS, failure)
           || writer.estimatedBytes() >= batchBytes) {
         break;

@@ -1,5 +1,7 @@
 package io.millrace.queue.engine;
 
+import static java.util.Objects.requireNonNull;
+
 import com.google.protobuf.ByteString;
 import io.millrace.broker.common.Account;
 import io.millrace.broker.common.Failure;
@@ -49,6 +51,7 @@ import java.util.SplittableRandom;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Future;
 import java.util.function.Function;
+import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -111,13 +114,17 @@ public final class Dispatcher implements PartitionChooser.Candidate {
   private final Map<QueuePriority, Set<Poll>> polls = new EnumMap<>(QueuePriority.class);
 
   /** Null until the opening entry is committed. */
-  private QueueEngine engine;
+  private @Nullable QueueEngine engine;
 
+  @SuppressWarnings("NullAway.Init") // Set before its first use.
   private QueueState state;
+
+  @SuppressWarnings("NullAway.Init") // Set before its first use.
   private DedupWindow dedup;
+
   private BarrierGate barrier;
   private Future<?> timer = CompletableFuture.completedFuture(null);
-  private Failure closeReason;
+  private @Nullable Failure closeReason;
   private long openHighWatermark;
   private long bitmapBytes;
   private boolean indexFull;
@@ -130,7 +137,7 @@ public final class Dispatcher implements PartitionChooser.Candidate {
   private String deadLetterProblem = "";
   private String oversizedProblem = "";
   private volatile boolean loading = true;
-  private volatile QueueService.Stats lastStats;
+  private volatile QueueService.@Nullable Stats lastStats;
 
   Dispatcher(QueueInfo queue, QueueService service, PartitionQueues owner, long term) {
     this.memory = service.memory.open(Quota.ANONYMOUS);
@@ -197,7 +204,7 @@ public final class Dispatcher implements PartitionChooser.Candidate {
     }
     state = owner.copyOfState(queue.getId());
     engine = newEngine();
-    engine.renewLeases(service.clock.clusterMillis());
+    engine().renewLeases(service.clock.clusterMillis());
     tick();
   }
 
@@ -239,7 +246,7 @@ public final class Dispatcher implements PartitionChooser.Candidate {
       wake.run();
     }
     if (engine != null && sameIndex) {
-      engine.setSettings(changed.getSettings());
+      engine().setSettings(changed.getSettings());
     } else if (engine != null) {
       guarded(this::restartEngine);
     }
@@ -248,7 +255,7 @@ public final class Dispatcher implements PartitionChooser.Candidate {
   private void restartEngine() {
     QueueEngine previous = engine;
     engine = newEngine();
-    previous.close();
+    requireNonNull(previous).close();
     forgetOldIds(); // Keeps a new window from reading the whole log.
     step();
   }
@@ -262,7 +269,7 @@ public final class Dispatcher implements PartitionChooser.Candidate {
   private void forgetOldIds() {
     dedup.forgetBelow(owner.dedupStart(queue.getId()), QueueEngine.STEP_RECORDS);
     long maxBytes = service.memory.total().available() > 0 ? DUPLICATES_BYTES : SCARCE_INDEX_BYTES;
-    if (engine.advanceDedupStart(this::windowStart, QueueEngine.STEP_RECORDS, maxBytes)) {
+    if (engine().advanceDedupStart(this::windowStart, QueueEngine.STEP_RECORDS, maxBytes)) {
       LOG.warn(
           "The duplicates of {} take over {} bytes, so a replica that loses its index will not"
               + " know the message ids below offset {}. Use a shorter deduplication window or more"
@@ -279,12 +286,12 @@ public final class Dispatcher implements PartitionChooser.Candidate {
     if (copying && service.clock.clusterMillis() - copyStartMillis > SLOW_COPY_MILLIS) {
       reportDeadLetterProblem("its leader has not acknowledged the last write yet");
     }
-    long indexBytes = engine.compressIndex();
+    long indexBytes = engine().compressIndex();
     bitmapBytes = indexBytes + state.compressFinished();
     indexFull =
         indexBytes >= (service.memory.total().available() > 0 ? MEMORY_BYTES : SCARCE_INDEX_BYTES);
     if (indexFull) {
-      engine.stopSkipping();
+      engine().stopSkipping();
     }
     step();
     lastStats = new QueueService.Stats(queue.getName(), queue.getTopic(), stats());
@@ -297,10 +304,10 @@ public final class Dispatcher implements PartitionChooser.Candidate {
    */
   private void limitDeliveries() {
     long uncommitted = Math.max(0, state.deliveryBytes() - owner.deliveryBytes(queue.getId()));
-    memory.set(bitmapBytes + engine.leaseBytes() + PartitionQueues.COPIES * uncommitted);
-    long guaranteed = (service.guaranteedBytes - engine.leaseBytes()) / PartitionQueues.COPIES;
+    memory.set(bitmapBytes + engine().leaseBytes() + PartitionQueues.COPIES * uncommitted);
+    long guaranteed = (service.guaranteedBytes - engine().leaseBytes()) / PartitionQueues.COPIES;
     long allowance = Math.max(guaranteed, state.deliveryBytes() + memory.room() / 8);
-    engine.setMaxDeliveryBytes(Math.max(1, Math.min(MEMORY_BYTES, allowance)));
+    engine().setMaxDeliveryBytes(Math.max(1, Math.min(MEMORY_BYTES, allowance)));
   }
 
   private void step() {
@@ -311,7 +318,7 @@ public final class Dispatcher implements PartitionChooser.Candidate {
       scan();
       copyDeadLetters();
       timer.cancel(false);
-      long delay = engine.nextTimer() - service.clock.clusterMillis();
+      long delay = engine().nextTimer() - service.clock.clusterMillis();
       if (delay < TICK_MILLIS) {
         timer = thread.schedule(delay, wake);
       }
@@ -321,25 +328,25 @@ public final class Dispatcher implements PartitionChooser.Candidate {
 
   private void advance() {
     limitDeliveries();
-    engine.truncate(partition.logStartOffset(), Disposition.LOST);
-    engine.advance(service.clock.now());
+    engine().truncate(partition.logStartOffset(), Disposition.LOST);
+    engine().advance(service.clock.now());
   }
 
   /** Indexes the next records. */
   private void scan() {
     long end = log.stableEnd();
     owner.copySelections(queue.getId(), state); // Second, so that none below the end is missing.
-    for (Span span : engine.unindexed(end)) {
+    for (Span span : engine().unindexed(end)) {
       long from = Math.max(span.from(), log.start());
       if (from < span.end() && !indexFull) {
-        engine.index(log.scan(queue.getSettings(), from, span.end(), engine::nextToIndex));
+        engine().index(log.scan(queue.getSettings(), from, span.end(), engine()::nextToIndex));
         wake.run();
       }
     }
-    engine.saveResumeOffset(RESUME_DISTANCE);
+    engine().saveResumeOffset(RESUME_DISTANCE);
     loading =
         !indexFull
-            && engine.scanPosition() < Math.min(openHighWatermark, log.stableEnd())
+            && engine().scanPosition() < Math.min(openHighWatermark, log.stableEnd())
             && !PartitionChooser.hasReadyFrom(QueuePriority.PRIORITY_NONE, List.of(this));
   }
 
@@ -381,8 +388,8 @@ public final class Dispatcher implements PartitionChooser.Candidate {
 
   private List<Long> peek(QueuePriority priority, int maxCount) {
     long end = partition.highWatermark();
-    return engine.peek(
-        priority, maxCount, queue.getSettings().getOrdered() ? barrier.limit(end) : end);
+    return engine()
+        .peek(priority, maxCount, queue.getSettings().getOrdered() ? barrier.limit(end) : end);
   }
 
   private void servePolls() {
@@ -401,7 +408,7 @@ public final class Dispatcher implements PartitionChooser.Candidate {
       return lease(poll, turn);
     } catch (RuntimeException e) {
       failed(e);
-      poll.fail(closeReason.code(), closeReason.message());
+      poll.fail(requireNonNull(closeReason).code(), closeReason.message());
       return 0;
     }
   }
@@ -427,10 +434,10 @@ public final class Dispatcher implements PartitionChooser.Candidate {
         request.getLeaseMillis() == 0
             ? queue.getSettings().getLeaseMillis()
             : request.getLeaseMillis();
-    boolean suspect = engine.isSuspect(selection.offsets().get(0));
-    boolean lastAttempt = engine.hasOneAttemptLeft(selection.offsets().get(0));
+    boolean suspect = engine().isSuspect(selection.offsets().get(0));
+    boolean lastAttempt = engine().hasOneAttemptLeft(selection.offsets().get(0));
     var acquired =
-        engine.lease(selection.offsets(), request.getLease(), request.getConsumer(), millis);
+        engine().lease(selection.offsets(), request.getLease(), request.getConsumer(), millis);
     batcher.stopLingering();
     limitDeliveries();
     poll.take();
@@ -469,10 +476,10 @@ public final class Dispatcher implements PartitionChooser.Candidate {
 
   /** No write spans two Raft groups, so: commit DEAD, copy the records, and then finish them. */
   private void copyDeadLetters() {
-    if (engine.hasOversized() && deadLetterLimit != service.deadLetters.maxRecordBytes(queue)) {
-      engine.retryOversized();
+    if (engine().hasOversized() && deadLetterLimit != service.deadLetters.maxRecordBytes(queue)) {
+      engine().retryOversized();
     }
-    List<Long> offsets = copying ? List.of() : engine.pendingDeadLetters();
+    List<Long> offsets = copying ? List.of() : engine().pendingDeadLetters();
     if (offsets.isEmpty()) {
       return;
     }
@@ -486,12 +493,12 @@ public final class Dispatcher implements PartitionChooser.Candidate {
   }
 
   private void copy(List<Long> committed) {
-    List<Long> offsets = committed.stream().filter(engine::awaitsDeadLetter).toList();
+    List<Long> offsets = committed.stream().filter(engine()::awaitsDeadLetter).toList();
     if (offsets.isEmpty()) {
       copyEnded(offsets, null); // They were purged during the commit.
       return;
     }
-    if (!engine.hasOversized()) {
+    if (!engine().hasOversized()) {
       deadLetterLimit = service.deadLetters.maxRecordBytes(queue);
     }
     try {
@@ -502,25 +509,26 @@ public final class Dispatcher implements PartitionChooser.Candidate {
               (copied, failure) -> thread.execute(() -> guarded(() -> copyEnded(copied, failure))))
           .whenComplete(FatalErrorHandler::reportIfError);
     } catch (InvalidBatchException e) {
-      if (!engine.hasOversized()) {
+      if (!engine().hasOversized()) {
         LOG.warn("Keeping dead offset {} in {}: {}", offsets.get(0), this, e.getMessage());
       }
-      engine.setOversized(offsets.get(0));
-      oversizedProblem = e.getMessage();
+      engine().setOversized(offsets.get(0));
+      oversizedProblem = String.valueOf(e.getMessage());
       copyEnded(List.of(), null);
     }
   }
 
-  private void copyEnded(List<Long> offsets, Throwable failure) {
+  private void copyEnded(List<Long> offsets, @Nullable Throwable failure) {
     FatalErrorHandler.reportIfError(failure);
     if (failure == null) {
       deadLetterProblem = "";
       copying = false;
-      engine.deadLettered(offsets);
+      engine().deadLettered(offsets);
       wake.run();
       return;
     }
-    reportDeadLetterProblem(Objects.requireNonNullElse(failure.getCause(), failure).getMessage());
+    reportDeadLetterProblem(
+        String.valueOf(Objects.requireNonNullElse(failure.getCause(), failure).getMessage()));
     thread.schedule(TICK_MILLIS, () -> copying = false);
   }
 
@@ -561,7 +569,7 @@ public final class Dispatcher implements PartitionChooser.Candidate {
     } catch (RuntimeException e) {
       failed(e);
       return CompletableFuture.failedFuture(
-          new RejectedException(ErrorCode.NOT_READY, closeReason.message()));
+          new RejectedException(ErrorCode.NOT_READY, requireNonNull(closeReason).message()));
     }
   }
 
@@ -605,7 +613,7 @@ public final class Dispatcher implements PartitionChooser.Candidate {
       batcher.linger();
     }
     try {
-      engine.settle(settlement);
+      engine().settle(settlement);
       return Status.OK;
     } catch (RejectedException e) {
       return new Failure(e.code(), e.text());
@@ -614,30 +622,30 @@ public final class Dispatcher implements PartitionChooser.Candidate {
 
   public QueuePurgeResponse purge() {
     long before = state.totals().getPurged();
-    engine.truncate(partition.lastStableOffset(), Disposition.PURGED);
+    engine().truncate(partition.lastStableOffset(), Disposition.PURGED);
     return QueuePurgeResponse.newBuilder().setPurged(state.totals().getPurged() - before).build();
   }
 
   public BareResponse reset(long offset) {
-    engine.reset(nearestOffset(offset));
+    engine().reset(nearestOffset(offset));
     barrier = partition.barrierGates().newGate(queue.getName(), queue.getId(), wake);
     return BareResponse.getDefaultInstance();
   }
 
   public QueueResolveResponse resolve(long offset, boolean skip) {
-    engine.resolve(offset, skip);
+    engine().resolve(offset, skip);
     return QueueResolveResponse.getDefaultInstance();
   }
 
   public QueueDescribeResponse describe(int maxWaiting) {
     var response = QueueDescribeResponse.newBuilder().setStats(stats());
-    engine.failed(MAX_DESCRIBED_RECORDS).forEach(offset -> response.addDead(where(offset)));
-    engine.awaitingDelivery(maxWaiting, log.stableEnd()).stream()
+    engine().failed(MAX_DESCRIBED_RECORDS).forEach(offset -> response.addDead(where(offset)));
+    engine().awaitingDelivery(maxWaiting, log.stableEnd()).stream()
         .map(this::where)
         .filter(info -> info.getState() != QueueRecordState.RECORD_ABSENT)
         .filter(info -> info.getState() != QueueRecordState.RECORD_DEAD)
         .forEach(response::addWaiting);
-    Map<String, Long> consumers = engine.leasedByConsumer();
+    Map<String, Long> consumers = engine().leasedByConsumer();
     allPolls().forEach(poll -> consumers.putIfAbsent(poll.request.getConsumer(), 0L));
     consumers.entrySet().stream()
         .limit(MAX_DESCRIBED_CONSUMERS)
@@ -650,7 +658,7 @@ public final class Dispatcher implements PartitionChooser.Candidate {
         || partition.transactions().aborted().contains(offset)) {
       return QueueRecordInfo.newBuilder().setOffset(offset).build();
     }
-    QueueRecordInfo.Builder info = engine.describe(offset);
+    QueueRecordInfo.Builder info = engine().describe(offset);
     info.setUntilMillis(service.clock.toWallMillis(info.getUntilMillis()));
     if (!state.isFinished(offset) && offset < partition.readableEnd()) {
       QueueRecord record = log.recordAt(offset);
@@ -670,18 +678,20 @@ public final class Dispatcher implements PartitionChooser.Candidate {
   }
 
   private QueuePartitionStats stats() {
-    var stats = engine.stats(partition.lastStableOffset()).setPartition(partition.id().partition());
+    var stats =
+        engine().stats(partition.lastStableOffset()).setPartition(partition.id().partition());
     if (state.firstUnfinished() < stats.getHighWatermark()) {
       stats.setOldestAgeMillis(
           Math.max(1, service.clock.clusterMillis() - log.timeOf(state.firstUnfinished())));
     }
     if (stats.getDead() > 0 && !deadLetterProblem.isEmpty()) {
       stats.setProblem(deadLetterProblem);
-    } else if (engine.hasOversized()) {
+    } else if (engine().hasOversized()) {
       stats.setProblem(
           "dead records such as offset %d are too large for %s (%s). `queue retry` delivers one again, and `queue skip` discards it"
-              .formatted(engine.firstOversized(), Queues.deadLetterTopic(queue), oversizedProblem));
-    } else if (engine.isFull()) {
+              .formatted(
+                  engine().firstOversized(), Queues.deadLetterTopic(queue), oversizedProblem));
+    } else if (engine().isFull()) {
       stats.setProblem(
           "first deliveries are paused until some of the %s leased, retrying or dead records finish"
               .formatted(state.deliveries().size()));
@@ -691,19 +701,19 @@ public final class Dispatcher implements PartitionChooser.Candidate {
     } else if (loading) {
       stats.setProblem(
           "cannot deliver yet: the leader is building its index, and is at offset %d of %d"
-              .formatted(engine.scanPosition(), openHighWatermark));
+              .formatted(engine().scanPosition(), openHighWatermark));
     } else if (queue.getSettings().getOrdered() && !barrier.describe().isEmpty()) {
       stats.setProblem(barrier.describe());
     } else {
       String blocker = partition.transactions().describeBlocker(state.firstUnfinished());
       stats.setProblem(
-          blocker.isEmpty() ? engine.describeStall(stats.getHighWatermark()) : blocker);
+          blocker.isEmpty() ? engine().describeStall(stats.getHighWatermark()) : blocker);
     }
     return stats.build();
   }
 
   /** Returns the statistics of the last tick, or null. */
-  QueueService.Stats lastStats() {
+  QueueService.@Nullable Stats lastStats() {
     return lastStats;
   }
 
@@ -725,7 +735,7 @@ public final class Dispatcher implements PartitionChooser.Candidate {
    */
   private void failed(RuntimeException e) {
     if (e instanceof UncheckedIOException) {
-      LOG.warn("Restarting {}: {}", this, e.getCause().getMessage());
+      LOG.warn("Restarting {}: {}", this, requireNonNull(e.getCause()).getMessage());
     } else {
       LOG.error("Restarting {}", this, e);
     }
@@ -746,7 +756,7 @@ public final class Dispatcher implements PartitionChooser.Candidate {
     batcher.close(reason.message());
     allPolls().forEach(poll -> poll.fail(reason.code(), reason.message()));
     if (engine != null) {
-      engine.close();
+      engine().close();
     }
     memory.set(0);
     owner.reconcileLater();
@@ -755,5 +765,10 @@ public final class Dispatcher implements PartitionChooser.Candidate {
   @Override
   public String toString() {
     return "queue " + queue.getName() + " on " + partition.id();
+  }
+
+  /** Call this only once the dispatcher has loaded its state. */
+  private QueueEngine engine() {
+    return requireNonNull(engine);
   }
 }

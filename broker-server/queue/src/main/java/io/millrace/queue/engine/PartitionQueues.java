@@ -1,5 +1,8 @@
 package io.millrace.queue.engine;
 
+import static java.util.Objects.requireNonNull;
+
+import com.google.errorprone.annotations.concurrent.GuardedBy;
 import com.google.protobuf.ByteString;
 import com.google.protobuf.InvalidProtocolBufferException;
 import com.google.protobuf.Parser;
@@ -27,6 +30,7 @@ import java.util.TreeSet;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
+import org.jspecify.annotations.Nullable;
 
 /**
  * The queues of one replica. It applies their committed changes and, on the leader, keeps a {@link
@@ -57,13 +61,20 @@ public final class PartitionQueues implements PartitionExtension {
   private final Quota.Charge memory;
   private final Runnable reconcile;
   private final Map<Long, Dispatcher> dispatchers = new ConcurrentHashMap<>();
+
+  @GuardedBy("this")
   private final Map<Long, QueueState> states = new TreeMap<>();
 
   /** A leader with older metadata must wait, or it could restart a deleted queue. */
   private volatile long minMetadataIndex;
 
+  @GuardedBy("this")
   private long appliedEntries;
+
+  @GuardedBy("this")
   private long bitmapBytes;
+
+  @GuardedBy("this")
   private boolean stopped;
 
   public PartitionQueues(QueueService service, Partition partition) {
@@ -92,7 +103,8 @@ public final class PartitionQueues implements PartitionExtension {
       minMetadataIndex = Math.max(minMetadataIndex, entry.getDeletedAsOf());
     }
     boolean drained =
-        !states.containsKey(id) || state.firstUnfinished() == partition.highWatermark();
+        !states.containsKey(id)
+            || requireNonNull(state).firstUnfinished() == partition.highWatermark();
     measure(drained || ++appliedEntries % ENTRIES_PER_MEASUREMENT == 0);
   }
 
@@ -113,6 +125,7 @@ public final class PartitionQueues implements PartitionExtension {
   }
 
   /** Charges the states to the broker's budget. The bitmaps are measured only on request. */
+  @GuardedBy("this")
   private void measure(boolean withBitmaps) {
     if (withBitmaps) {
       bitmapBytes = states.values().stream().mapToLong(QueueState::compressFinished).sum();
@@ -145,13 +158,13 @@ public final class PartitionQueues implements PartitionExtension {
   }
 
   synchronized QueueState copyOfState(long queueId) {
-    return new QueueState(states.get(queueId).toImage());
+    return new QueueState(requireNonNull(states.get(queueId)).toImage());
   }
 
   /** Returns null if the queue has no state yet, its dispatcher adds the ids, or after a stop. */
-  synchronized QueueState stateToFollow(long queueId) {
+  synchronized @Nullable QueueState stateToFollow(long queueId) {
     boolean follows = !stopped && states.containsKey(queueId) && !dispatchers.containsKey(queueId);
-    return follows ? states.get(queueId).copyForDedup() : null;
+    return follows ? requireNonNull(states.get(queueId)).copyForDedup() : null;
   }
 
   DedupWindow openDedupWindow(QueueInfo queue, QueueState state) {

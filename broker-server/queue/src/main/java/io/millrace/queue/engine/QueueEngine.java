@@ -1,5 +1,7 @@
 package io.millrace.queue.engine;
 
+import static java.util.Objects.requireNonNull;
+
 import io.millrace.broker.common.RejectedException;
 import io.millrace.broker.time.Moment;
 import io.millrace.common.ErrorCode;
@@ -264,7 +266,7 @@ public final class QueueEngine implements AutoCloseable {
     List<Long> timedOut = new ArrayList<>();
     while (!deadlines.isEmpty() && deadlines.first().time() <= now.elapsed()) {
       long offset = deadlines.pollFirst().offset();
-      if (state.delivery(offset).getPhase() == Phase.LEASED) {
+      if (requireNonNull(state.delivery(offset)).getPhase() == Phase.LEASED) {
         timedOut.add(offset);
       } else {
         due.add(offset);
@@ -331,11 +333,15 @@ public final class QueueEngine implements AutoCloseable {
     Map<Boolean, List<Long>> invalid =
         index.undeliverable().first(roomFor(STEP_RECORDS)).stream()
             .collect(Collectors.partitioningBy(index::isInvalid));
-    update(invalid.get(true), delivery -> deadLetter(delivery, QueueRecord.INVALID_REASON));
+    update(
+        requireNonNull(invalid.get(true)),
+        delivery -> deadLetter(delivery, QueueRecord.INVALID_REASON));
     if (settings.getDeadLetterExpired()) {
-      update(invalid.get(false), delivery -> deadLetter(delivery, "the record expired"));
+      update(
+          requireNonNull(invalid.get(false)),
+          delivery -> deadLetter(delivery, "the record expired"));
     } else {
-      finish(invalid.get(false), Disposition.EXPIRED);
+      finish(requireNonNull(invalid.get(false)), Disposition.EXPIRED);
     }
   }
 
@@ -395,7 +401,7 @@ public final class QueueEngine implements AutoCloseable {
     List<AcquiredRange.Builder> ranges = new ArrayList<>();
     AcquiredRange.Builder last = null;
     for (long offset : offsets) {
-      int count = state.delivery(offset).getAttempts();
+      int count = requireNonNull(state.delivery(offset)).getAttempts();
       if (last == null
           || last.getRangeBuilder().getEnd() != offset
           || last.getDeliveryCount() != count) {
@@ -690,7 +696,7 @@ public final class QueueEngine implements AutoCloseable {
         .filter(
             offset ->
                 state.delivery(offset) == null
-                    || state.delivery(offset).getPhase() == Phase.WAITING)
+                    || requireNonNull(state.delivery(offset)).getPhase() == Phase.WAITING)
         .limit(maxCount)
         .boxed()
         .toList();
@@ -700,7 +706,10 @@ public final class QueueEngine implements AutoCloseable {
   Map<String, Long> leasedByConsumer() {
     Map<String, Long> counts = new TreeMap<>();
     for (OffsetSet held : leases.values()) {
-      counts.merge(state.delivery(held.first(1).get(0)).getConsumer(), held.size(), Long::sum);
+      counts.merge(
+          requireNonNull(state.delivery(held.first(1).get(0))).getConsumer(),
+          held.size(),
+          Long::sum);
     }
     return counts;
   }
@@ -743,7 +752,7 @@ public final class QueueEngine implements AutoCloseable {
     long blocked = index.blockedCount();
     for (long offset : index.overtakers().first(index.overtakers().size())) {
       ready -= due.contains(offset) ? 1 : 0;
-      blocked += state.delivery(offset).getPhase() == Phase.WAITING ? 1 : 0;
+      blocked += requireNonNull(state.delivery(offset)).getPhase() == Phase.WAITING ? 1 : 0;
     }
     long inFlight = leases.values().stream().mapToLong(OffsetSet::size).sum();
     long failed = dead.size() + oversized.size() + blocking.size() + index.undeliverable().size();

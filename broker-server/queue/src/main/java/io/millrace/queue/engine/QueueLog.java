@@ -1,5 +1,7 @@
 package io.millrace.queue.engine;
 
+import static java.util.Objects.requireNonNull;
+
 import io.millrace.broker.partition.Partition;
 import io.millrace.common.Compression;
 import io.millrace.common.MillraceException;
@@ -53,7 +55,7 @@ final class QueueLog implements DedupWindow.Log {
     }
 
     private void remove(IndexedBatch batch) {
-      owners.remove(batch).cached.remove(batch.header().baseOffset());
+      requireNonNull(owners.remove(batch)).cached.remove(batch.header().baseOffset());
       bytes -= batch.heapBytes();
     }
   }

@@ -1,5 +1,7 @@
 package io.millrace.queue.engine;
 
+import static java.util.Objects.requireNonNull;
+
 import io.millrace.broker.BrokerServices;
 import io.millrace.broker.cluster.MetadataService;
 import io.millrace.broker.cluster.metadata.state.MetadataState;
@@ -173,7 +175,7 @@ public final class QueueService implements AutoCloseable {
 
   /** Returns the partitions that this broker replicates, also while a replica is not running. */
   private Stream<Integer> assigned(MetadataState state, QueueInfo queue) {
-    var all = state.topic(queue.getTopic()).partitions();
+    var all = requireNonNull(state.topic(queue.getTopic())).partitions();
     return IntStream.range(0, all.size())
         .filter(number -> all.get(number).onBroker(broker.identity().id()) != null)
         .boxed();

@@ -9,6 +9,7 @@ import io.millrace.queue.state.OffsetSet;
 import io.millrace.queue.state.QueueState;
 import java.nio.ByteBuffer;
 import java.util.List;
+import org.jspecify.annotations.Nullable;
 
 /**
  * The message ids that a queue has accepted in one partition. A duplicate does not restart the
@@ -209,7 +210,7 @@ public final class DedupWindow {
    * Ignores a row whose record the leader marked as a duplicate. This replica may have accepted it
    * because retention had deleted the original.
    */
-  private boolean suppresses(long[] row, QueueRecord record) {
+  private boolean suppresses(long @Nullable [] row, QueueRecord record) {
     long window = filter.selectionOf(record).getDedupWindowMillis();
     return row != null
         && row[0] < record.offset()

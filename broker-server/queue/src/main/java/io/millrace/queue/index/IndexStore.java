@@ -1,5 +1,7 @@
 package io.millrace.queue.index;
 
+import static java.util.Objects.requireNonNull;
+
 import java.io.IOException;
 import java.io.UncheckedIOException;
 import java.nio.ByteBuffer;
@@ -16,6 +18,7 @@ import java.util.TreeSet;
 import java.util.function.Predicate;
 import java.util.function.Supplier;
 import java.util.stream.Stream;
+import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -43,14 +46,14 @@ public final class IndexStore implements AutoCloseable {
   private final Map<Long, Table> persistent = new TreeMap<>();
   private final Path directory;
   private final long memoryBytes;
-  private SortedRows database;
+  private @Nullable SortedRows database;
   private long lastTableId;
   private long unsavedBytes;
   private boolean failed;
   private boolean closed;
 
   private interface Operation<T> {
-    T run() throws IOException;
+    @Nullable T run() throws IOException;
   }
 
   /** Creates a store in a directory whose parent exists. */
@@ -110,22 +113,22 @@ public final class IndexStore implements AutoCloseable {
     private final long id;
 
     /** The database that has this table's rows, or null before the first write. */
-    private SortedRows owner;
+    private @Nullable SortedRows owner;
 
     private Table(long id) {
       this.id = id;
     }
 
     /** Returns the value, or null. */
-    public long[] get(long... key) {
-      byte[] value = owner == null && id > 0 ? null : access(() -> database.get(encode(id, key)));
+    public long @Nullable [] get(long... key) {
+      byte[] value = owner == null && id > 0 ? null : access(() -> database().get(encode(id, key)));
       return value == null ? null : decode(value);
     }
 
     public void put(long[] key, long... value) {
       access(
           () -> {
-            database.put(encode(id, key), encode(id, value));
+            database().put(encode(id, key), encode(id, value));
             return null;
           });
     }
@@ -133,7 +136,7 @@ public final class IndexStore implements AutoCloseable {
     void delete(long... key) {
       access(
           () -> {
-            database.delete(encode(id, key));
+            database().delete(encode(id, key));
             return null;
           });
     }
@@ -146,7 +149,7 @@ public final class IndexStore implements AutoCloseable {
     private void deleteRange(byte[] from, byte[] end) {
       access(
           () -> {
-            database.deleteRange(from, end);
+            database().deleteRange(from, end);
             return null;
           });
     }
@@ -164,22 +167,24 @@ public final class IndexStore implements AutoCloseable {
 
     /** Returns the keys from {@code from} on, up to and including the first that fails the test. */
     public List<long[]> keys(long[] from, Predicate<long[]> proceed, int maxKeys) {
-      return access(
+      List<long[]> keys = new ArrayList<>();
+      access(
           () -> {
-            List<long[]> keys = new ArrayList<>();
-            database.scan(
-                encode(id, from),
-                encode(id + 1),
-                row -> {
-                  long[] key = decode(row);
-                  keys.add(key);
-                  return proceed.test(key) && keys.size() < maxKeys;
-                });
-            return keys;
+            database()
+                .scan(
+                    encode(id, from),
+                    encode(id + 1),
+                    row -> {
+                      long[] key = decode(row);
+                      keys.add(key);
+                      return proceed.test(key) && keys.size() < maxKeys;
+                    });
+            return null;
           });
+      return keys;
     }
 
-    private <T> T access(Operation<T> operation) {
+    private <T> @Nullable T access(Operation<T> operation) {
       synchronized (IndexStore.this) {
         boolean deleted = id < 0 && persistent.get(id) != this;
         if (closed || deleted || (owner != null && owner != database)) {
@@ -237,7 +242,7 @@ public final class IndexStore implements AutoCloseable {
 
   /** Deletes the scratch tables of an earlier process, and finds its persistent ones. */
   private void recoverTables() throws IOException {
-    database.deleteRange(encode(0), encode(Long.MIN_VALUE));
+    database().deleteRange(encode(0), encode(Long.MIN_VALUE));
     for (long id = nextStoredTable(Long.MIN_VALUE); id < 0; id = nextStoredTable(id + 1)) {
       persistent.computeIfAbsent(id, Table::new).owner = database;
     }
@@ -246,13 +251,14 @@ public final class IndexStore implements AutoCloseable {
   /** Returns the first persistent table from an id on, or 0. */
   private long nextStoredTable(long from) throws IOException {
     long[] found = {0};
-    database.scan(
-        encode(from),
-        encode(-1),
-        key -> {
-          found[0] = ByteBuffer.wrap(key).getLong();
-          return false;
-        });
+    database()
+        .scan(
+            encode(from),
+            encode(-1),
+            key -> {
+              found[0] = ByteBuffer.wrap(key).getLong();
+              return false;
+            });
     return found[0];
   }
 
@@ -286,5 +292,10 @@ public final class IndexStore implements AutoCloseable {
     long[] tuple = new long[bytes.length / Long.BYTES - 1];
     ByteBuffer.wrap(bytes).asLongBuffer().get(1, tuple);
     return tuple;
+  }
+
+  /** Call this only while the database is open. */
+  private SortedRows database() {
+    return requireNonNull(database);
   }
 }

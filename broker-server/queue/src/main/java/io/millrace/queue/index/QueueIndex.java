@@ -14,6 +14,7 @@ import java.util.EnumMap;
 import java.util.List;
 import java.util.Map;
 import java.util.stream.Stream;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Determines which records are ready for delivery. A record is ready unless it is delayed, blocked
@@ -152,7 +153,7 @@ public final class QueueIndex implements AutoCloseable {
     return skipped;
   }
 
-  private Disposition add(QueueRecord record, boolean duplicate, Moment now) {
+  private @Nullable Disposition add(QueueRecord record, boolean duplicate, Moment now) {
     long offset = record.offset();
     if (offset < skippedEnd) {
       skippedFrom = offset + 1;
@@ -186,7 +187,7 @@ public final class QueueIndex implements AutoCloseable {
     return null;
   }
 
-  private Disposition screen(QueueRecord record) {
+  private @Nullable Disposition screen(QueueRecord record) {
     if (record.aborted()) {
       return Disposition.ABORTED;
     }

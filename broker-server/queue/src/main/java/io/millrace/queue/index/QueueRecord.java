@@ -12,6 +12,7 @@ import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Interprets a record's key and {@link QueueHeaders}.
@@ -80,7 +81,7 @@ public record QueueRecord(
   }
 
   /** Returns the value of the last header with this name, or null. */
-  ByteBuffer header(String name) {
+  @Nullable ByteBuffer header(String name) {
     if (view.headerCount() == 0) {
       return null;
     }
@@ -92,7 +93,7 @@ public record QueueRecord(
    * Returns a queue header as text, or null if it is absent. One that is too long is returned as
    * empty, which is just as invalid.
    */
-  String text(String name) {
+  @Nullable String text(String name) {
     ByteBuffer value = header(name);
     if (value == null) {
       return null;

@@ -3,6 +3,7 @@ package io.millrace.queue.index;
 import static io.millrace.protocol.message.QueuePriority.PRIORITY_HIGH;
 import static io.millrace.protocol.message.QueuePriority.PRIORITY_LOW;
 import static io.millrace.protocol.message.QueuePriority.PRIORITY_NORMAL;
+import static java.util.Objects.requireNonNull;
 
 import io.millrace.protocol.message.QueuePriority;
 import io.millrace.queue.state.OffsetSet;
@@ -45,7 +46,7 @@ public final class ReadyRecords {
   /** Sets the priority with which a record will be added, until it is {@link #forget forgotten}. */
   void setPriority(long offset, QueuePriority priority) {
     if (priority != PRIORITY_NORMAL) {
-      levels.get(priority).members.add(offset);
+      requireNonNull(levels.get(priority)).members.add(offset);
     }
   }
 
@@ -71,7 +72,7 @@ public final class ReadyRecords {
    */
   public List<Long> peek(QueuePriority priority, int maxCount, int maxFresh, long endOffset) {
     Level level = levels.get(priority);
-    if (level.fresh.isEmpty() && level.redeliveries.isEmpty()) {
+    if (requireNonNull(level).fresh.isEmpty() && level.redeliveries.isEmpty()) {
       return List.of();
     }
     List<Long> fresh =

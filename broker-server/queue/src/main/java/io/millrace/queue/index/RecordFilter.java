@@ -8,6 +8,7 @@ import io.millrace.queue.state.QueueDefinitions;
 import io.millrace.queue.state.QueueState;
 import java.nio.ByteBuffer;
 import java.util.List;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Decides which records of a topic are meant for a queue.
@@ -80,7 +81,7 @@ public final class RecordFilter {
   }
 
   /** Returns the only group that receives a redriven dead letter, or null for any other record. */
-  String redriveTarget(QueueRecord record) {
+  @Nullable String redriveTarget(QueueRecord record) {
     String scope = record.text(QueueHeaders.REDRIVE_SCOPE);
     var view = record.view();
     return scope == null || scope.equals(QueueHeaders.redriveScope(topic, view.key(), view.value()))

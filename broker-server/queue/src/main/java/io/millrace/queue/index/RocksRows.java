@@ -1,5 +1,7 @@
 package io.millrace.queue.index;
 
+import static java.util.Objects.requireNonNull;
+
 import java.io.IOException;
 import java.nio.file.Path;
 import java.util.ArrayDeque;
@@ -29,7 +31,11 @@ final class RocksRows implements SortedRows {
   private static final long BASE_LEVEL_BYTES = 32 << 20;
 
   private final Deque<AbstractNativeReference> resources = new ArrayDeque<>();
+
+  @SuppressWarnings("NullAway.Init") // Set before its first use.
   private RocksDB database;
+
+  @SuppressWarnings("NullAway.Init") // Set before its first use.
   private WriteOptions unlogged;
 
   /** Opens or creates a database in a directory whose parent exists. */
@@ -48,7 +54,8 @@ final class RocksRows implements SortedRows {
     NativeLibraryLoader.getInstance()
         .loadLibrary(
             System.getenv()
-                .getOrDefault("ROCKSDB_SHAREDLIB_DIR", directory.getParent().toString()));
+                .getOrDefault(
+                    "ROCKSDB_SHAREDLIB_DIR", requireNonNull(directory.getParent()).toString()));
     RocksDB.loadLibrary();
     // Partitioned indexes and filters are cached in small pieces, so that they fit at any size.
     BlockBasedTableConfig tables =

@@ -5,12 +5,13 @@ import java.util.Arrays;
 import java.util.NavigableMap;
 import java.util.TreeMap;
 import java.util.function.Predicate;
+import org.jspecify.annotations.Nullable;
 
 /** The storage of an {@link IndexStore}: byte strings, sorted as unsigned. Not thread-safe. */
 interface SortedRows {
 
   /** Returns the value, or null. */
-  byte[] get(byte[] key) throws IOException;
+  byte @Nullable [] get(byte[] key) throws IOException;
 
   void put(byte[] key, byte[] value) throws IOException;
 
@@ -33,7 +34,7 @@ interface SortedRows {
     private final NavigableMap<byte[], byte[]> rows = new TreeMap<>(Arrays::compareUnsigned);
 
     @Override
-    public byte[] get(byte[] key) {
+    public byte @Nullable [] get(byte[] key) {
       return rows.get(key);
     }
 

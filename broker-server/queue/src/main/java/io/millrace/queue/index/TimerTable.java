@@ -1,5 +1,7 @@
 package io.millrace.queue.index;
 
+import static java.util.Objects.requireNonNull;
+
 import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.List;
@@ -67,7 +69,7 @@ final class TimerTable implements AutoCloseable {
       long[] pairs = rows.get(key);
       rows.delete(key);
       int next = 0;
-      for (; next < pairs.length && pairs[next] <= now; next += 2) {
+      for (; next < requireNonNull(pairs).length && pairs[next] <= now; next += 2) {
         due.add(pairs[next + 1]);
       }
       if (next < pairs.length) {

@@ -1,5 +1,7 @@
 package io.millrace.queue.state;
 
+import static java.util.Objects.requireNonNull;
+
 import com.google.protobuf.ByteString;
 import io.millrace.queue.message.OffsetChunk;
 import java.io.IOException;
@@ -37,7 +39,7 @@ public final class OffsetSet {
       return false;
     }
     RoaringBitmap chunk = chunks.get(base(offset));
-    chunk.remove(bit(offset));
+    requireNonNull(chunk).remove(bit(offset));
     if (chunk.isEmpty()) {
       chunks.remove(base(offset));
     }
@@ -68,7 +70,7 @@ public final class OffsetSet {
   long nextAbsent(long from) {
     long offset = from;
     while (contains(offset)) {
-      offset = base(offset) + chunks.get(base(offset)).nextAbsentValue(bit(offset));
+      offset = base(offset) + requireNonNull(chunks.get(base(offset))).nextAbsentValue(bit(offset));
     }
     return offset;
   }

@@ -19,6 +19,7 @@ import java.util.NavigableMap;
 import java.util.TreeMap;
 import java.util.function.LongConsumer;
 import java.util.stream.LongStream;
+import org.jspecify.annotations.Nullable;
 
 /**
  * The replicated state of one queue in one partition. A record is either <em>finished</em>, or has
@@ -209,7 +210,7 @@ public final class QueueState {
     }
   }
 
-  private static long bytes(Delivery delivery) {
+  private static long bytes(@Nullable Delivery delivery) {
     return delivery == null ? 0 : DELIVERY_BYTES + delivery.getSerializedSize();
   }
 
@@ -255,7 +256,7 @@ public final class QueueState {
   }
 
   /** Returns null if the record is finished or untouched. */
-  public Delivery delivery(long offset) {
+  public @Nullable Delivery delivery(long offset) {
     return deliveries.get(offset);
   }
 

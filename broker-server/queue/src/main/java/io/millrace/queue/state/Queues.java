@@ -1,5 +1,7 @@
 package io.millrace.queue.state;
 
+import static java.util.Objects.requireNonNull;
+
 import com.google.protobuf.ByteString;
 import com.google.protobuf.Descriptors.Descriptor;
 import com.google.protobuf.InvalidProtocolBufferException;
@@ -32,6 +34,7 @@ import java.util.TreeMap;
 import java.util.UUID;
 import java.util.function.Predicate;
 import java.util.stream.Stream;
+import org.jspecify.annotations.Nullable;
 
 /**
  * The definitions of all queues, which are this module's part of the cluster metadata. The state of
@@ -73,7 +76,7 @@ public record Queues(SortedMap<String, QueueInfo> byName) implements MetadataPar
   }
 
   /** Returns a group's queue on a topic, or null. */
-  public QueueInfo find(String group, String topic) {
+  public @Nullable QueueInfo find(String group, String topic) {
     QueueInfo queue = byName.getOrDefault(QueueNames.of(group, topic), byName.get(group));
     return queue != null
             && queue.getTopic().equals(topic)
@@ -124,7 +127,8 @@ public record Queues(SortedMap<String, QueueInfo> byName) implements MetadataPar
     }
     if (command.hasAlterTopic()) {
       TopicEntry topic = next.topic(command.getAlterTopic().getName());
-      ofTopic(next, topic.id()).forEach(queue -> checkNotCompacted(topic, queue.getName()));
+      ofTopic(next, requireNonNull(topic).id())
+          .forEach(queue -> checkNotCompacted(topic, queue.getName()));
       return this;
     }
     if (command.hasImportImage()) {
@@ -145,7 +149,7 @@ public record Queues(SortedMap<String, QueueInfo> byName) implements MetadataPar
     QueueInfo queue =
         definition.toBuilder()
             .setId(next.index())
-            .setTopicId(Uuids.toBytes(topic.id()))
+            .setTopicId(Uuids.toBytes(requireNonNull(topic).id()))
             .setInitialPartitions(topic.settings().getPartitions())
             .build();
     result.setPartResult(queue.toByteString());
@@ -217,7 +221,7 @@ public record Queues(SortedMap<String, QueueInfo> byName) implements MetadataPar
     if (state.topic(topic) == null) {
       throw RejectedException.unknownTopic(topic);
     }
-    checkNotCompacted(state.topic(topic), name);
+    checkNotCompacted(requireNonNull(state.topic(topic)), name);
   }
 
   private static void checkNotCompacted(TopicEntry topic, String queue) {

@@ -3,6 +3,7 @@ package io.millrace.client.admin;
 import java.time.Duration;
 import java.util.List;
 import java.util.Optional;
+import org.jspecify.annotations.Nullable;
 
 /**
  * New values for some of a queue's settings, which {@link QueueSpec.Builder} describes. The others
@@ -30,16 +31,16 @@ public record QueueChange(
 
   /** Builds a {@link QueueChange}. Not thread-safe. */
   public static final class Builder {
-    private Duration lease;
-    private Integer maxAttempts;
-    private Duration initialBackoff;
-    private Duration maxBackoff;
-    private Duration ttl;
-    private Boolean deadLetterExpired;
-    private Boolean ordered;
-    private Boolean blockKeyOnFailure;
-    private Duration dedupWindow;
-    private List<QueueSpec.Filter> filters;
+    private @Nullable Duration lease;
+    private @Nullable Integer maxAttempts;
+    private @Nullable Duration initialBackoff;
+    private @Nullable Duration maxBackoff;
+    private @Nullable Duration ttl;
+    private @Nullable Boolean deadLetterExpired;
+    private @Nullable Boolean ordered;
+    private @Nullable Boolean blockKeyOnFailure;
+    private @Nullable Duration dedupWindow;
+    private @Nullable List<QueueSpec.Filter> filters;
 
     private Builder() {}
 

@@ -5,6 +5,7 @@ import java.util.HashSet;
 import java.util.Map;
 import java.util.Optional;
 import java.util.Set;
+import org.jspecify.annotations.Nullable;
 
 /**
  * New values for some of a topic's settings, which {@link TopicSettingsBuilder} describes. Other
@@ -16,8 +17,8 @@ import java.util.Set;
  */
 public final class TopicChange {
 
-  private final Integer partitions;
-  private final Integer replicas;
+  private final @Nullable Integer partitions;
+  private final @Nullable Integer replicas;
   private final Map<String, String> settings;
   private final Set<String> reset;
 
@@ -53,8 +54,8 @@ public final class TopicChange {
   /** Builds a {@link TopicChange}. Settings that are not set keep their value. Not thread-safe. */
   public static final class Builder extends TopicSettingsBuilder<Builder> {
     private final Set<String> reset = new HashSet<>();
-    private Integer partitions;
-    private Integer replicas;
+    private @Nullable Integer partitions;
+    private @Nullable Integer replicas;
 
     private Builder() {}
 

@@ -12,6 +12,7 @@ import java.util.List;
 import java.util.Optional;
 import java.util.Properties;
 import java.util.concurrent.Executor;
+import org.jspecify.annotations.Nullable;
 
 /**
  * The immutable configuration of a {@link Consumer} or {@link Subscription}. The {@link Builder}
@@ -193,7 +194,7 @@ public record ConsumerConfig(
     private AckMode ackMode = AckMode.AT_LEAST_ONCE;
     private Ordering ordering = Ordering.KEY;
     private int workers = 1;
-    private Executor executor;
+    private @Nullable Executor executor;
     private int batchSize = 500;
     private Duration batchWait = Duration.ofMillis(50);
     private Prefetch prefetch = Prefetch.of(Prefetch.DEFAULT_RECORDS);
@@ -201,7 +202,7 @@ public record ConsumerConfig(
     private DataLossPolicy dataLossPolicy = DataLossPolicy.SKIP;
     private Duration sessionTimeout = Duration.ofSeconds(10);
     private Duration releaseTimeout = Duration.ofSeconds(60);
-    private Duration commitInterval;
+    private @Nullable Duration commitInterval;
     private Duration handlerTimeout = Duration.ZERO;
     private boolean leaveOnHandlerTimeout;
     private FailurePolicy failurePolicy = FailurePolicy.builder().build();

@@ -5,6 +5,7 @@ import io.millrace.common.Header;
 import io.millrace.common.QueueHeaders;
 import io.millrace.common.TopicPartition;
 import java.util.List;
+import org.jspecify.annotations.Nullable;
 
 /**
  * A record read from a partition.
@@ -26,8 +27,8 @@ public record ConsumerRecord<K, V>(
     int partition,
     long offset,
     long timestampMillis,
-    K key,
-    V value,
+    @Nullable K key,
+    @Nullable V value,
     List<Header> headers,
     List<Header> storedHeaders) {
 
@@ -37,8 +38,8 @@ public record ConsumerRecord<K, V>(
       int partition,
       long offset,
       long timestampMillis,
-      K key,
-      V value,
+      @Nullable K key,
+      @Nullable V value,
       List<Header> storedHeaders) {
     this(
         topic,
@@ -68,12 +69,12 @@ public record ConsumerRecord<K, V>(
   /**
    * Returns the value of the last of the {@link #headers} with this name as UTF-8 text, or null.
    */
-  public String header(String name) {
+  public @Nullable String header(String name) {
     return TextHeaders.text(headers, name);
   }
 
   /** Returns a copy with another key and value, such as their deserialized forms. */
-  public <A, B> ConsumerRecord<A, B> withKeyValue(A newKey, B newValue) {
+  public <A, B> ConsumerRecord<A, B> withKeyValue(@Nullable A newKey, @Nullable B newValue) {
     return new ConsumerRecord<>(
         topic, partition, offset, timestampMillis, newKey, newValue, headers, storedHeaders);
   }

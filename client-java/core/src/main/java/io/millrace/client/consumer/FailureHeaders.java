@@ -8,6 +8,7 @@ import java.io.PrintWriter;
 import java.io.StringWriter;
 import java.util.ArrayList;
 import java.util.List;
+import org.jspecify.annotations.Nullable;
 
 /**
  * The origin and failure history of a record in a dead-letter topic. Each field is stored as a
@@ -30,11 +31,11 @@ public record FailureHeaders(
     int originPartition,
     long originOffset,
     long originTimestampMillis,
-    String group,
+    @Nullable String group,
     int attempts,
     FailureKind kind,
-    String reason,
-    String stack,
+    @Nullable String reason,
+    @Nullable String stack,
     long firstFailureMillis,
     long lastFailureMillis) {
 
@@ -47,7 +48,7 @@ public record FailureHeaders(
   private static final int MAX_SHORTENED_FRAMES = 32;
 
   /** Parses a record's failure headers, or returns null if it has none. */
-  public static FailureHeaders of(ConsumerRecord<?, ?> record) {
+  public static @Nullable FailureHeaders of(ConsumerRecord<?, ?> record) {
     List<Header> headers = record.headers();
     String topic = TextHeaders.text(headers, FailureHeaderNames.ORIGIN_TOPIC);
     if (topic == null) {
@@ -69,7 +70,11 @@ public record FailureHeaders(
 
   /** Returns false for a dead letter that was redriven for another group. */
   public static boolean isAddressedTo(
-      String group, String topic, byte[] key, byte[] value, List<Header> headers) {
+      String group,
+      String topic,
+      byte @Nullable [] key,
+      byte @Nullable [] value,
+      List<Header> headers) {
     String target = TextHeaders.text(headers, REDRIVE_GROUP);
     if (target == null || target.equals(group)) {
       return true;
@@ -83,7 +88,7 @@ public record FailureHeaders(
     return number == null ? defaultValue : number;
   }
 
-  private static FailureKind kind(String text) {
+  private static FailureKind kind(@Nullable String text) {
     for (FailureKind kind : FailureKind.values()) {
       if (kind.name().equals(text)) {
         return kind;
@@ -114,7 +119,7 @@ public record FailureHeaders(
     return all;
   }
 
-  private static String truncate(String text, int chars) {
+  private static @Nullable String truncate(@Nullable String text, int chars) {
     return text == null || text.length() <= chars ? text : text.substring(0, chars);
   }
 

@@ -5,6 +5,7 @@ import io.millrace.client.internal.util.ConfigProperties;
 import java.time.Duration;
 import java.util.Properties;
 import java.util.function.Function;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Determines what happens to a record that could not be processed or deserialized.
@@ -31,7 +32,7 @@ import java.util.function.Function;
  * FailureHeaders}. The {@link Builder} documents each setting.
  */
 public record FailurePolicy(
-    Function<Throwable, FailureKind> classifier,
+    Function<Throwable, @Nullable FailureKind> classifier,
     int maxRetryableAttempts,
     int maxUnknownAttempts,
     Duration initialBackoff,
@@ -89,7 +90,7 @@ public record FailurePolicy(
 
   /** Builds a {@link FailurePolicy}. Not thread-safe. */
   public static final class Builder {
-    private Function<Throwable, FailureKind> classifier = FailureKind::of;
+    private Function<Throwable, @Nullable FailureKind> classifier = FailureKind::of;
     private int maxRetryableAttempts = 30;
     private int maxUnknownAttempts = 16;
     private Duration initialBackoff = Duration.ofMillis(100);
@@ -102,7 +103,7 @@ public record FailurePolicy(
      * Sets the function that classifies exceptions. If it throws or returns null, the failure is
      * {@link FailureKind#UNKNOWN}. Default: {@link FailureKind#of}.
      */
-    public Builder classifier(Function<Throwable, FailureKind> classifier) {
+    public Builder classifier(Function<Throwable, @Nullable FailureKind> classifier) {
       this.classifier = classifier;
       return this;
     }

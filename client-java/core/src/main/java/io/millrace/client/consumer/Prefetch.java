@@ -3,6 +3,7 @@ package io.millrace.client.consumer;
 import io.millrace.client.internal.util.Checks;
 import io.millrace.client.internal.util.ConfigProperties;
 import java.util.Objects;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Flow-control limits of a consumer or reader, for example {@code
@@ -49,8 +50,8 @@ public record Prefetch(int records, int perPartition, long bytes, int maxPollRec
   static Prefetch from(ConfigProperties properties) {
     var values =
         new Object() {
-          Integer records;
-          Integer maxPoll;
+          @Nullable Integer records;
+          @Nullable Integer maxPoll;
           int perPartition;
           long bytes = DEFAULT_BYTES;
         };

@@ -11,4 +11,7 @@
  * retries and dead letters. For jobs that many processes compete for, see {@link
  * io.millrace.client.queue}.
  */
+@NullMarked
 package io.millrace.client.consumer;
+
+import org.jspecify.annotations.NullMarked;

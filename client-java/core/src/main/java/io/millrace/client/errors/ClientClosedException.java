@@ -2,6 +2,7 @@ package io.millrace.client.errors;
 
 import io.millrace.common.ErrorCode;
 import io.millrace.common.Outcome;
+import org.jspecify.annotations.Nullable;
 
 /**
  * The client, or a producer, consumer or reader created from it, is closed. If a fatal error closed
@@ -15,7 +16,7 @@ public final class ClientClosedException extends RequestFailedException {
     this(message, outcome, null);
   }
 
-  public ClientClosedException(String message, Outcome outcome, Throwable cause) {
+  public ClientClosedException(String message, Outcome outcome, @Nullable Throwable cause) {
     super(ErrorCode.CLIENT_CLOSED, message, outcome, cause);
   }
 }

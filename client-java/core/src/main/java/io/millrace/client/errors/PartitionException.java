@@ -3,6 +3,7 @@ package io.millrace.client.errors;
 import io.millrace.common.ErrorCode;
 import io.millrace.common.MillraceException;
 import io.millrace.common.TopicPartition;
+import org.jspecify.annotations.Nullable;
 
 /** An error that stops the reading of one partition until the application seeks. */
 public abstract class PartitionException extends MillraceException {
@@ -11,7 +12,8 @@ public abstract class PartitionException extends MillraceException {
 
   private final transient TopicPartition partition;
 
-  PartitionException(ErrorCode code, TopicPartition partition, String message, Throwable cause) {
+  PartitionException(
+      ErrorCode code, TopicPartition partition, String message, @Nullable Throwable cause) {
     super(code, message, cause);
     this.partition = partition;
   }

@@ -3,6 +3,7 @@ package io.millrace.client.errors;
 import io.millrace.common.ErrorCode;
 import io.millrace.common.MillraceException;
 import io.millrace.common.Outcome;
+import org.jspecify.annotations.Nullable;
 
 /**
  * A request failed and will not be retried. The outcome covers all attempts: a rejection that
@@ -14,7 +15,8 @@ public class RequestFailedException extends MillraceException {
 
   private final Outcome outcome;
 
-  public RequestFailedException(ErrorCode code, String message, Outcome outcome, Throwable cause) {
+  public RequestFailedException(
+      ErrorCode code, String message, Outcome outcome, @Nullable Throwable cause) {
     super(code, message, cause);
     this.outcome = outcome;
   }

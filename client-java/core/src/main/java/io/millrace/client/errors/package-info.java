@@ -7,4 +7,7 @@
  * PermanentFailureException} to classify its own failures. Background errors go to an {@link
  * io.millrace.client.errors.ErrorListener}.
  */
+@NullMarked
 package io.millrace.client.errors;
+
+import org.jspecify.annotations.NullMarked;

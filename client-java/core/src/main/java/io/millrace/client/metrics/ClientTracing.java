@@ -41,7 +41,8 @@ public final class ClientTracing extends Instrumentation {
   @Override
   <K, V> Send<K, V> beginSend(ProducerRecord<K, V> record) {
     Map<String, String> headers = new LinkedHashMap<>();
-    SenderContext<Map<String, String>> context = new SenderContext<>(Map::put, Kind.PRODUCER);
+    SenderContext<Map<String, String>> context =
+        new SenderContext<>((carrier, key, value) -> headers.put(key, value), Kind.PRODUCER);
     context.setCarrier(headers);
     Observation send = create("send", record.topic(), context).start();
     ProducerRecord<K, V> traced = record;

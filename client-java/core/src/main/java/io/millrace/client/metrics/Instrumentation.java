@@ -17,6 +17,7 @@ import java.util.concurrent.CompletionStage;
 import java.util.function.Consumer;
 import java.util.function.Function;
 import java.util.function.Supplier;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Wraps producers and handlers so that {@link ClientMetrics} or {@link ClientTracing} sees each of
@@ -34,7 +35,7 @@ public abstract class Instrumentation {
    * @param enter makes it the thread's current operation, and returns how to undo that
    * @param end receives its failure, or null
    */
-  record Measurement(Supplier<Runnable> enter, Consumer<Throwable> end) {
+  record Measurement(Supplier<Runnable> enter, Consumer<@Nullable Throwable> end) {
 
     /** Returns the original stage. A derived one would wrap its exception and not cancel it. */
     <S extends CompletionStage<?>, E extends Exception> S during(Operation<S, E> operation)

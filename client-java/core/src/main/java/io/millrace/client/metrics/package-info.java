@@ -3,4 +3,7 @@
  * io.millrace.client.metrics.ClientTracing}. They wrap the public API, and no other package refers
  * to them, so the client works without Micrometer.
  */
+@NullMarked
 package io.millrace.client.metrics;
+
+import org.jspecify.annotations.NullMarked;

@@ -10,6 +10,7 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Locale;
 import java.util.Objects;
+import org.jspecify.annotations.Nullable;
 
 /**
  * A record to send. Do not modify a {@code byte[]} key or value, or the headers, until the send
@@ -28,24 +29,30 @@ import java.util.Objects;
  *     may be ahead by the topic's {@code max-timestamp-ahead}, which is one day by default.
  */
 public record ProducerRecord<K, V>(
-    String topic, Integer partition, K key, V value, List<Header> headers, Long timestampMillis) {
+    String topic,
+    @Nullable Integer partition,
+    @Nullable K key,
+    @Nullable V value,
+    List<Header> headers,
+    @Nullable Long timestampMillis) {
 
   public ProducerRecord {
     Checks.notNull("topic", topic);
     headers = Objects.requireNonNullElse(headers, List.of());
   }
 
-  public static <K, V> ProducerRecord<K, V> of(String topic, K key, V value) {
+  public static <K, V> ProducerRecord<K, V> of(String topic, @Nullable K key, @Nullable V value) {
     return new ProducerRecord<>(topic, null, key, value, List.of(), null);
   }
 
   /** Creates a record without a key. */
-  public static <K, V> ProducerRecord<K, V> of(String topic, V value) {
+  public static <K, V> ProducerRecord<K, V> of(String topic, @Nullable V value) {
     return of(topic, null, value);
   }
 
   /** Creates a record for a specific partition. */
-  public static <K, V> ProducerRecord<K, V> of(String topic, int partition, K key, V value) {
+  public static <K, V> ProducerRecord<K, V> of(
+      String topic, int partition, @Nullable K key, @Nullable V value) {
     return new ProducerRecord<>(topic, partition, key, value, List.of(), null);
   }
 

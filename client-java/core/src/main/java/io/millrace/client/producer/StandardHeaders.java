@@ -5,6 +5,7 @@ import io.millrace.common.Header;
 import io.millrace.common.QueueHeaders;
 import java.util.ArrayList;
 import java.util.List;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Conventional headers for deduplication and tracing. All are optional and stored as UTF-8 text.
@@ -19,13 +20,13 @@ import java.util.List;
  * @param origin the application that first sent the message
  */
 public record StandardHeaders(
-    String messageId,
-    String correlationId,
-    String causationId,
-    String type,
-    Long entityVersion,
-    Long occurredAtMillis,
-    String origin) {
+    @Nullable String messageId,
+    @Nullable String correlationId,
+    @Nullable String causationId,
+    @Nullable String type,
+    @Nullable Long entityVersion,
+    @Nullable Long occurredAtMillis,
+    @Nullable String origin) {
 
   public static final String MESSAGE_ID = QueueHeaders.MESSAGE_ID;
   public static final String CORRELATION_ID = "correlation-id";

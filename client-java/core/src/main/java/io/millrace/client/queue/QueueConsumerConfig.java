@@ -10,6 +10,7 @@ import java.util.OptionalInt;
 import java.util.Properties;
 import java.util.concurrent.Executor;
 import java.util.function.Function;
+import org.jspecify.annotations.Nullable;
 
 /**
  * The settings of one consumer of a queue, documented by the {@link Builder}. Leases, retries and
@@ -24,7 +25,7 @@ public record QueueConsumerConfig(
     OptionalInt prefetch,
     Duration maxLeaseExtension,
     boolean waitForQueue,
-    Function<Throwable, FailureKind> classifier,
+    Function<Throwable, @Nullable FailureKind> classifier,
     ErrorListener errorListener) {
 
   public QueueConsumerConfig {
@@ -72,13 +73,13 @@ public record QueueConsumerConfig(
   public static final class Builder {
     private final String queue;
     private int workers = 1;
-    private Executor executor;
+    private @Nullable Executor executor;
     private int batchSize = 500;
     private Duration batchWait = Duration.ofMillis(50);
-    private Integer prefetch;
+    private @Nullable Integer prefetch;
     private Duration maxLeaseExtension = Duration.ofHours(1);
     private boolean waitForQueue;
-    private Function<Throwable, FailureKind> classifier = FailureKind::of;
+    private Function<Throwable, @Nullable FailureKind> classifier = FailureKind::of;
     private ErrorListener errorListener = error -> {};
 
     private Builder(String queue) {
@@ -161,7 +162,7 @@ public record QueueConsumerConfig(
      * attempt. Any other record is retried, also if the function throws or returns null. Default:
      * {@link FailureKind#of}.
      */
-    public Builder classifier(Function<Throwable, FailureKind> classifier) {
+    public Builder classifier(Function<Throwable, @Nullable FailureKind> classifier) {
       this.classifier = classifier;
       return this;
     }

@@ -6,6 +6,7 @@ import io.millrace.client.errors.LeaseLostException;
 import io.millrace.common.MillraceException;
 import java.time.Duration;
 import java.util.concurrent.CompletableFuture;
+import org.jspecify.annotations.Nullable;
 
 /**
  * A record that is leased to this consumer. No other consumer of the queue receives it until the
@@ -30,12 +31,12 @@ public interface QueueRecord<K, V> {
   ConsumerRecord<K, V> record();
 
   /** Returns the key, or null. */
-  default K key() {
+  default @Nullable K key() {
     return record().key();
   }
 
   /** Returns the value, or null. */
-  default V value() {
+  default @Nullable V value() {
     return record().value();
   }
 

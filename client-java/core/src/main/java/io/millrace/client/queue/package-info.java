@@ -5,4 +5,7 @@
  * QueueSubscription}, which calls a handler, or poll a {@link QueueConsumer}. Both deliver {@link
  * QueueRecord}s.
  */
+@NullMarked
 package io.millrace.client.queue;
+
+import org.jspecify.annotations.NullMarked;

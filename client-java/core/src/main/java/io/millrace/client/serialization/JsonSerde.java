@@ -11,6 +11,7 @@ import java.lang.reflect.Type;
 import java.util.Collection;
 import java.util.List;
 import java.util.Map;
+import org.jspecify.annotations.Nullable;
 
 /**
  * A thread-safe JSON serde for Jackson 2 or Jackson 3. The application must supply {@code
@@ -96,7 +97,7 @@ public final class JsonSerde<T> implements Serde<T> {
   }
 
   @Override
-  public byte[] serialize(T object) {
+  public byte @Nullable [] serialize(@Nullable T object) {
     try {
       return object == null ? null : (byte[]) write.invoke(writerOf(object), object);
     } catch (ReflectiveOperationException e) {
@@ -121,7 +122,7 @@ public final class JsonSerde<T> implements Serde<T> {
 
   @Override
   @SuppressWarnings("unchecked") // Class.cast would reject a boxed value for a primitive type.
-  public T deserialize(byte[] bytes) {
+  public @Nullable T deserialize(byte @Nullable [] bytes) {
     try {
       return bytes == null ? null : (T) read.invoke(mapper, bytes, jacksonType);
     } catch (ReflectiveOperationException e) {

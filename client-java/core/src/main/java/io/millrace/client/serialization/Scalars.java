@@ -21,6 +21,7 @@ import java.util.Map;
 import java.util.UUID;
 import java.util.function.BiFunction;
 import java.util.function.Function;
+import org.jspecify.annotations.Nullable;
 
 /** The encodings of {@link Serdes#scalar}. Changing one would move keys to other partitions. */
 final class Scalars {
@@ -61,7 +62,7 @@ final class Scalars {
 
   /** Returns null if the type is not a scalar. */
   @SuppressWarnings({"unchecked", "rawtypes"}) // Each serde is stored under its own type.
-  static <T> Serde<T> find(Class<T> type) {
+  static <T> @Nullable Serde<T> find(Class<T> type) {
     if (type.isEnum()) {
       return Serdes.builtIn(
           constant -> ((Enum<?>) constant).name().getBytes(UTF_8),

@@ -2,6 +2,7 @@ package io.millrace.client.serialization;
 
 import io.millrace.common.Header;
 import java.util.List;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Converts keys or values to bytes and back. {@link Serdes} and {@link JsonSerde} provide common
@@ -15,7 +16,7 @@ import java.util.List;
 public interface Serde<T> {
 
   /** Returns the bytes to send. The array must not be modified afterwards. */
-  byte[] serialize(T value);
+  byte @Nullable [] serialize(@Nullable T value);
 
   /**
    * Returns the bytes to send to a topic. By default, calls {@link #serialize(Object)}.
@@ -23,7 +24,7 @@ public interface Serde<T> {
    * @param headers a copy of the record's headers, which this call may change. An added header
    *     replaces those of the same name that the record came with, such as a forwarded type.
    */
-  default byte[] serialize(String topic, List<Header> headers, T value) {
+  default byte @Nullable [] serialize(String topic, List<Header> headers, @Nullable T value) {
     return serialize(value);
   }
 
@@ -32,14 +33,14 @@ public interface Serde<T> {
    *
    * @throws io.millrace.client.errors.DeserializationException if the bytes are malformed
    */
-  T deserialize(byte[] bytes);
+  @Nullable T deserialize(byte @Nullable [] bytes);
 
   /**
    * Restores a value from a topic. By default, calls {@link #deserialize(byte[])}.
    *
    * @param headers the record's headers, which must not be changed
    */
-  default T deserialize(String topic, List<Header> headers, byte[] bytes) {
+  default @Nullable T deserialize(String topic, List<Header> headers, byte @Nullable [] bytes) {
     return deserialize(bytes);
   }
 }

@@ -1,6 +1,7 @@
 package io.millrace.client.serialization;
 
 import static java.nio.charset.StandardCharsets.UTF_8;
+import static java.util.Objects.requireNonNull;
 
 import io.millrace.client.errors.DeserializationException;
 import io.millrace.client.internal.util.Checks;
@@ -13,6 +14,7 @@ import java.nio.charset.CharacterCodingException;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.function.Function;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Built-in serdes. All of them map null to null.
@@ -31,7 +33,7 @@ public final class Serdes {
   /** Restores a value from non-null bytes. */
   @FunctionalInterface
   public interface Deserializer<T> {
-    T deserialize(byte[] bytes) throws IOException;
+    @Nullable T deserialize(byte[] bytes) throws IOException;
   }
 
   private Serdes() {}
@@ -67,7 +69,7 @@ public final class Serdes {
       throw new IllegalArgumentException(
           type.getName() + " is not a scalar; use JsonSerde.of or Serdes.of");
     }
-    return Scalars.find(type);
+    return requireNonNull(Scalars.find(type));
   }
 
   /** Returns whether {@link #scalar} accepts the type. */
@@ -86,12 +88,12 @@ public final class Serdes {
     Checks.notNull("deserializer", deserializer);
     return new Serde<>() {
       @Override
-      public byte[] serialize(T value) {
+      public byte @Nullable [] serialize(@Nullable T value) {
         return value == null ? null : serializer.apply(value);
       }
 
       @Override
-      public T deserialize(byte[] bytes) {
+      public @Nullable T deserialize(byte @Nullable [] bytes) {
         try {
           return bytes == null ? null : deserializer.deserialize(bytes);
         } catch (IOException e) {

@@ -1,5 +1,7 @@
 package io.millrace.tools.backup;
 
+import static java.util.Objects.requireNonNull;
+
 import com.google.protobuf.ByteString;
 import io.millrace.backup.message.CapturedMetadata;
 import io.millrace.backup.message.CapturedReplica;
@@ -35,6 +37,7 @@ import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ConcurrentLinkedQueue;
 import java.util.stream.IntStream;
 import java.util.stream.Stream;
+import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Option;
@@ -95,8 +98,13 @@ public final class BackupCommand extends ClientCommand {
   /** What this run has failed to do. */
   private final Set<String> failures = new LinkedHashSet<>();
 
+  @SuppressWarnings("NullAway.Init") // Set before its first use.
   private BackupDirectory directory;
+
+  @SuppressWarnings("NullAway.Init") // Set before its first use.
   private Brokers brokers;
+
+  @SuppressWarnings("NullAway.Init") // Set before its first use.
   private Transfer transfer;
 
   /** The brokers that are asked to keep their files, and the time since they last were. */
@@ -218,7 +226,7 @@ public final class BackupCommand extends ClientCommand {
    * Returns null for a new directory. Fails if all snapshots are damaged, because pruning would
    * then take every file for unused, even those of another cluster.
    */
-  private Cut newestIntactSnapshot() throws IOException {
+  private @Nullable Cut newestIntactSnapshot() throws IOException {
     for (Path file : directory.snapshots().descendingMap().values()) {
       try {
         return directory.readSnapshot(file);
@@ -339,7 +347,7 @@ public final class BackupCommand extends ClientCommand {
   private final class Round {
     final Collection<CapturedReplica> copied = new ConcurrentLinkedQueue<>();
     final Set<Integer> unresponsive = ConcurrentHashMap.newKeySet();
-    volatile String problem;
+    volatile @Nullable String problem;
 
     void copy(SnapshotPartition partition) throws IOException, InterruptedException {
       int broker = partition.replica().getBroker();
@@ -393,7 +401,7 @@ public final class BackupCommand extends ClientCommand {
             "topic %s was deleted and created again; only earlier snapshots have its old records"
                 .formatted(each.topic().getName()));
       }
-      long missed = start - (continues ? before.endOffset() : 0);
+      long missed = start - (continues ? requireNonNull(before).endOffset() : 0);
       if (missed > 0) {
         total += missed;
         warn(

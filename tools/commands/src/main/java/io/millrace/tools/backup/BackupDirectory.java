@@ -1,6 +1,7 @@
 package io.millrace.tools.backup;
 
 import static java.nio.charset.StandardCharsets.UTF_8;
+import static java.util.Objects.requireNonNull;
 
 import com.github.luben.zstd.Zstd;
 import io.millrace.backup.message.Cut;
@@ -164,7 +165,7 @@ final class BackupDirectory {
   /** Returns the newest generation of a partition, or 1 if it has none. */
   int newestGeneration(SnapshotPartition partition) throws IOException {
     String prefix = partition.replica().getPartition() + ".";
-    return list(topics.resolve(partition.entriesDirectory()).getParent()).stream()
+    return list(requireNonNull(topics.resolve(partition.entriesDirectory()).getParent())).stream()
         .map(directory -> directory.getFileName().toString())
         .filter(name -> name.startsWith(prefix) && name.matches("\\d+\\.\\d{1,9}"))
         .mapToInt(name -> Integer.parseInt(name.substring(prefix.length())))
@@ -301,7 +302,8 @@ final class BackupDirectory {
     NavigableMap<Integer, Path> all = snapshots();
     Map<Path, Long> firstNeeded = new HashMap<>();
     for (int kept : keptNumbers) {
-      for (SnapshotPartition each : SnapshotPartition.allOf(readSnapshot(all.get(kept)))) {
+      for (SnapshotPartition each :
+          SnapshotPartition.allOf(readSnapshot(requireNonNull(all.get(kept))))) {
         firstNeeded.merge(each.entriesDirectory(), each.entries().first(), Math::min);
         firstNeeded.put(each.compactedDirectory(), 0L);
       }
@@ -371,7 +373,7 @@ final class BackupDirectory {
     } catch (AccessDeniedException e) {
       throw e; // The file may well be intact.
     } catch (IOException e) {
-      throw new DamagedFileException(file, e.getMessage());
+      throw new DamagedFileException(file, String.valueOf(e.getMessage()));
     }
     String actual = checksum(stem, content);
     if (!actual.equals(checksumInName(file))) {

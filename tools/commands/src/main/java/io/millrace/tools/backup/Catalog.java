@@ -1,5 +1,7 @@
 package io.millrace.tools.backup;
 
+import static java.util.Objects.requireNonNull;
+
 import com.google.protobuf.ByteString;
 import io.millrace.backup.message.Cut;
 import io.millrace.broker.cluster.message.TopicImage;
@@ -69,7 +71,8 @@ final class Catalog {
       var copies = lastCopies.computeIfAbsent(image.getName(), name -> new LinkedHashMap<>());
 
       List<SnapshotPartition> partitions = byTopic.get(image.getId());
-      long records = partitions.stream().mapToLong(SnapshotPartition::records).sum();
+      long records =
+          requireNonNull(partitions).stream().mapToLong(SnapshotPartition::records).sum();
       boolean outdated = partitions.stream().anyMatch(each -> each.replica().getOutdated());
       long endOffsets = partitions.stream().mapToLong(SnapshotPartition::endOffset).sum();
       if (copies.remove(image.getId()) == null) {

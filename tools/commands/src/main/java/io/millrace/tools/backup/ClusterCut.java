@@ -1,5 +1,7 @@
 package io.millrace.tools.backup;
 
+import static java.util.Objects.requireNonNull;
+
 import com.google.protobuf.ByteString;
 import io.millrace.backup.message.Cut;
 import io.millrace.broker.cluster.message.MetadataImage;
@@ -109,7 +111,7 @@ final class ClusterCut {
     responding.forEach(broker -> responses.put(broker, brokers.send(broker, request)));
     for (int broker : responses.keySet()) {
       try {
-        brokers.await(responses.get(broker));
+        brokers.await(requireNonNull(responses.get(broker)));
       } catch (MillraceException e) {
         leaveOut(broker, e);
       }

@@ -1,5 +1,7 @@
 package io.millrace.tools.backup;
 
+import static java.util.Objects.requireNonNull;
+
 import io.millrace.backup.UploadedReplica;
 import io.millrace.backup.message.CapturedReplica;
 import io.millrace.backup.message.RestorePlan;
@@ -169,7 +171,8 @@ final class PartitionRestore {
     long nextIndex = Long.MAX_VALUE;
     for (int broker : responses.keySet()) {
       try {
-        var progress = RestoreProgress.parseFrom(context.brokers.await(responses.get(broker)));
+        var progress =
+            RestoreProgress.parseFrom(context.brokers.await(requireNonNull(responses.get(broker))));
         if (progress.getComplete()) {
           uploading.remove(broker);
         } else {

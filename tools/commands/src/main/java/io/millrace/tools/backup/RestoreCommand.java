@@ -1,5 +1,7 @@
 package io.millrace.tools.backup;
 
+import static java.util.Objects.requireNonNull;
+
 import com.google.protobuf.ByteString;
 import io.millrace.backup.message.Cut;
 import io.millrace.backup.message.RestorePlan;
@@ -120,6 +122,7 @@ public final class RestoreCommand extends ClientCommand {
   /** What this run leaves out. */
   private final List<String> failures = new ArrayList<>();
 
+  @SuppressWarnings("NullAway.Init") // Set before its first use.
   private BackupDirectory directory;
 
   @Override
@@ -363,7 +366,8 @@ public final class RestoreCommand extends ClientCommand {
     for (int i = catalog.entries().size() - 1; i >= 0; i--) {
       int snapshot = catalog.entries().get(i).number();
       for (SnapshotPartition older :
-          SnapshotPartition.allOf(directory.readSnapshot(snapshots.get(snapshot)))) {
+          SnapshotPartition.allOf(
+              directory.readSnapshot(requireNonNull(snapshots.get(snapshot))))) {
         if (byName.containsKey(older.toString())) {
           byName.get(older.toString()).includeDeleted(older, snapshot);
         }
@@ -450,8 +454,9 @@ public final class RestoreCommand extends ClientCommand {
             newNameOf(restored.topic().getName()), restored.replica().getPartition());
     if (partition.partition() < restored.topic().getOverrides().getPartitions()) {
       long end =
-          await(admin().listOffsets(List.of(partition), OffsetSpec.latest()))
-              .get(partition)
+          requireNonNull(
+                  await(admin().listOffsets(List.of(partition), OffsetSpec.latest()))
+                      .get(partition))
               .offset();
       if (end < restored.endOffset()) {
         throw new CommandException(

@@ -1,5 +1,7 @@
 package io.millrace.tools.backup;
 
+import static java.util.Objects.requireNonNull;
+
 import com.google.protobuf.ByteString;
 import io.millrace.backup.message.CapturedReplica;
 import io.millrace.backup.message.Cut;
@@ -24,7 +26,9 @@ record SnapshotPartition(TopicImage topic, CapturedReplica replica) {
     cut.getMetadata().getImage().getTopicsList().forEach(topic -> topics.put(topic.getId(), topic));
     return cut.getReplicasList().stream()
         .filter(replica -> topics.containsKey(replica.getTopicId()))
-        .map(replica -> new SnapshotPartition(topics.get(replica.getTopicId()), replica))
+        .map(
+            replica ->
+                new SnapshotPartition(requireNonNull(topics.get(replica.getTopicId())), replica))
         .toList();
   }
 

@@ -1,5 +1,7 @@
 package io.millrace.tools.backup;
 
+import static java.util.Objects.requireNonNull;
+
 import io.millrace.backup.message.DiskRoom;
 import io.millrace.backup.message.RestorePlan;
 import io.millrace.backup.message.RestoreProgress;
@@ -40,11 +42,14 @@ final class SpaceCheck {
       ByteBuffer response = brokers.await(brokers.send(broker, request, ByteBuffer.allocate(0)));
       DiskRoom room = RestoreProgress.parseFrom(response).getRoom();
       rooms.put(broker, room);
-      byDisk.merge(room.getDisk(), byBroker.get(broker) - room.getUploadedBytes(), Long::sum);
+      byDisk.merge(
+          room.getDisk(),
+          requireNonNull(byBroker.get(broker)) - room.getUploadedBytes(),
+          Long::sum);
     }
     rooms.forEach(
         (broker, room) -> {
-          long needed = byDisk.get(room.getDisk());
+          long needed = requireNonNull(byDisk.get(room.getDisk()));
           if (needed > room.getRoomBytes()) {
             throw new CommandException(
                 "the restore needs %s on the disk of broker %d, which has %s beyond what"

@@ -17,6 +17,7 @@ import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
+import org.jspecify.annotations.Nullable;
 
 /**
  * What a restore reads for one partition: the files of its snapshot and, if asked, the older
@@ -52,7 +53,7 @@ final class StoredPartition {
   private final List<String> damage = new ArrayList<>();
   private List<RecordFile> compactedFiles = List.of();
   private boolean includesDeleted;
-  private String omitted;
+  private @Nullable String omitted;
   private long bytes;
 
   StoredPartition(BackupDirectory directory, SnapshotPartition snapshot, String newName) {

@@ -5,6 +5,7 @@ package io.millrace.tools.cli;
  * annotated methods are subcommands extends this directly; others extend {@link Subcommand}.
  */
 public abstract class BaseCommand {
+  @SuppressWarnings("NullAway.Init") // Set before its first use.
   protected CommandContext context;
 
   protected BaseCommand() {}

@@ -11,6 +11,7 @@ import java.util.List;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.Future;
+import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Mixin;
 
 /**
@@ -20,7 +21,7 @@ import picocli.CommandLine.Mixin;
 public abstract class ClientCommand extends Subcommand {
   @Mixin protected ConnectOptions connect;
   private final Set<String> warnings = ConcurrentHashMap.newKeySet();
-  private MillraceClient client;
+  private @Nullable MillraceClient client;
 
   protected ClientCommand() {}
 

@@ -16,6 +16,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Objects;
 import java.util.TreeMap;
+import org.jspecify.annotations.Nullable;
 
 /**
  * The contents of a local cluster's {@code cluster.json}. The component names are the JSON keys.
@@ -152,7 +153,8 @@ public record ClusterFile(
   }
 
   /** Returns a copy with other settings. A null argument keeps the current value. */
-  public ClusterFile withSettings(String heap, List<String> javaOptions, Boolean allowFaults) {
+  public ClusterFile withSettings(
+      @Nullable String heap, @Nullable List<String> javaOptions, @Nullable Boolean allowFaults) {
     return new ClusterFile(
         version,
         clusterId,

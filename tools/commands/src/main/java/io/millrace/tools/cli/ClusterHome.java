@@ -10,6 +10,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Objects;
 import java.util.regex.Matcher;
+import org.jspecify.annotations.Nullable;
 
 /**
  * The directory layout of a local cluster.
@@ -29,7 +30,7 @@ import java.util.regex.Matcher;
  *
  * @param credentialsOrNull the credentials file that the user specified
  */
-public record ClusterHome(Path directory, Path credentialsOrNull) {
+public record ClusterHome(Path directory, @Nullable Path credentialsOrNull) {
   public static final String KAFKA_FILE = "kafka.properties";
   public static final String KCAT_FILE = "kcat.conf";
   private static final String ADMIN_FILE = "admin.properties";
@@ -39,7 +40,7 @@ public record ClusterHome(Path directory, Path credentialsOrNull) {
   }
 
   /** Returns {@code option} unless it is null, else {@code $MILLRACE_HOME}, else {@code ./data}. */
-  public static Path locate(Path option, Map<String, String> environment) {
+  public static Path locate(@Nullable Path option, Map<String, String> environment) {
     String variable = environment.getOrDefault("MILLRACE_HOME", "");
     Path home = option != null ? option : Path.of(variable.isBlank() ? "data" : variable);
     return home.toAbsolutePath().normalize();
@@ -83,7 +84,7 @@ public record ClusterHome(Path directory, Path credentialsOrNull) {
   }
 
   /** Returns the credentials file for this cluster, or null if it needs none. */
-  public Path credentialsFor(ClusterFile cluster) {
+  public @Nullable Path credentialsFor(ClusterFile cluster) {
     return cluster.secure()
         ? Objects.requireNonNullElse(credentialsOrNull, adminCredentials())
         : null;

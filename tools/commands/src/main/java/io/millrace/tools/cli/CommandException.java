@@ -1,6 +1,7 @@
 package io.millrace.tools.cli;
 
 import java.util.Locale;
+import org.jspecify.annotations.Nullable;
 
 /** A command failed. The message is shown to the user, and the exit code is 1. */
 public class CommandException extends RuntimeException {
@@ -14,7 +15,7 @@ public class CommandException extends RuntimeException {
     super(message, cause);
   }
 
-  public CommandException(String format, Object... arguments) {
+  public CommandException(String format, @Nullable Object... arguments) {
     super(String.format(Locale.ROOT, format, arguments));
   }
 }

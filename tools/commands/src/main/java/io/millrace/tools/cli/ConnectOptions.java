@@ -21,6 +21,7 @@ import java.util.TreeMap;
 import java.util.concurrent.Future;
 import java.util.function.Function;
 import java.util.function.Supplier;
+import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Option;
 
 /** The options of every command that connects to brokers. */
@@ -152,7 +153,8 @@ public final class ConnectOptions {
   }
 
   /** Returns the default client settings, plus those of a credentials file. */
-  private static ClientConfig.Builder config(List<String> addresses, Path credentialsOrNull) {
+  private static ClientConfig.Builder config(
+      List<String> addresses, @Nullable Path credentialsOrNull) {
     Properties properties =
         credentialsOrNull == null ? new Properties() : readCredentials(credentialsOrNull);
     properties.setProperty("bootstrap.servers", String.join(",", addresses));

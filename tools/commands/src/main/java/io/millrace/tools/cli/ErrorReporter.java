@@ -1,5 +1,7 @@
 package io.millrace.tools.cli;
 
+import static java.util.Objects.requireNonNull;
+
 import io.millrace.broker.config.ConfigException;
 import io.millrace.broker.config.EditDistance;
 import io.millrace.broker.datadir.DataDirectoryException;
@@ -57,7 +59,7 @@ public final class ErrorReporter implements IExecutionExceptionHandler, IParamet
           EditDistance.likelyMeant(typed, names)
               .map(name -> "; did you mean " + name + "?")
               .orElse("");
-    } else if (message.equals("Missing required subcommand")) {
+    } else if (requireNonNull(message).equals("Missing required subcommand")) {
       message += ": " + String.join(", ", e.getCommandLine().getSubcommands().keySet());
     }
     return usageError(message, e.getCommandLine().getCommandSpec().qualifiedName());
@@ -73,10 +75,10 @@ public final class ErrorReporter implements IExecutionExceptionHandler, IParamet
     if (error instanceof ExecutionException
         || error instanceof CompletionException
         || error instanceof UncheckedIOException) {
-      return report(error.getCause(), command);
+      return report(requireNonNull(error.getCause()), command);
     }
     if (error instanceof UsageException || error instanceof IllegalArgumentException) {
-      return usageError(error.getMessage(), command);
+      return usageError(String.valueOf(error.getMessage()), command);
     }
     print(describe(error, command));
     return error instanceof SignalException ? ExitCodes.SIGNAL : ExitCodes.FAILED;
@@ -96,7 +98,7 @@ public final class ErrorReporter implements IExecutionExceptionHandler, IParamet
     if (error instanceof CommandException
         || error instanceof ConfigException
         || error instanceof DataDirectoryException) {
-      return error.getMessage();
+      return String.valueOf(error.getMessage());
     }
     if (error instanceof MillraceException e) {
       return e.getMessage() + (e.outcome() == Outcome.UNKNOWN ? " (outcome unknown)" : "");

@@ -17,6 +17,7 @@ import java.util.function.BiConsumer;
 import java.util.regex.MatchResult;
 import java.util.regex.Pattern;
 import java.util.stream.Stream;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Prints a command's results as aligned tables, JSON or tab-separated values.
@@ -75,7 +76,7 @@ public final class Output {
       return copy;
     }
 
-    public Rows add(Object... values) {
+    public Rows add(@Nullable Object... values) {
       if (values.length != columns.size()) {
         throw new IllegalArgumentException(
             values.length + " values for the columns " + columns + "; expected one per column");
@@ -232,7 +233,8 @@ public final class Output {
    * Adds bytes or null to a JSON object without loss. Valid UTF-8 becomes a string. Other bytes are
    * written in Base64, and the name gets the suffix {@link #BASE64}.
    */
-  public static void putBytes(BiConsumer<String, String> object, String name, byte[] bytes) {
+  public static void putBytes(
+      BiConsumer<String, String> object, String name, byte @Nullable [] bytes) {
     String text = bytes == null ? null : PrintableBytes.utf8OrNull(bytes);
     if (bytes != null && text == null) {
       object.accept(name + BASE64, Base64.getEncoder().encodeToString(bytes));

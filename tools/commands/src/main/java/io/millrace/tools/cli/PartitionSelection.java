@@ -1,7 +1,10 @@
 package io.millrace.tools.cli;
 
+import static java.util.Objects.requireNonNull;
+
 import java.util.List;
 import java.util.stream.Stream;
+import org.jspecify.annotations.Nullable;
 
 /**
  * An argument that names a topic or a queue, and perhaps some of its partitions: {@code orders},
@@ -25,7 +28,7 @@ public record PartitionSelection(String name, List<Integer> partitions) {
   }
 
   /** Returns the only partition, or null. Throws {@link UsageException} if there are several. */
-  public Integer partitionOrNull() {
+  public @Nullable Integer partitionOrNull() {
     if (partitions.size() > 1) {
       throw new UsageException(
           "this command takes one partition of %s, not %s; run it once for each", name, partitions);
@@ -38,6 +41,6 @@ public record PartitionSelection(String name, List<Integer> partitions) {
     if (partitions.isEmpty()) {
       throw new UsageException("'%s' names no partition; use a name such as %s/0", name, name);
     }
-    return partitionOrNull();
+    return requireNonNull(partitionOrNull());
   }
 }

@@ -8,6 +8,7 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
+import org.jspecify.annotations.Nullable;
 
 /**
  * The old and the new state of what a command changes, for {@link DryRun} to show.
@@ -26,14 +27,14 @@ public final class Plan {
    * of one. It is shown as unknown if the brokers do not report it in time. Any other failure fails
    * a dry run, whereas a real run leaves it to the brokers to reject the change.
    */
-  public Plan add(String name, String property, Object before, Object after) {
+  public Plan add(String name, String property, @Nullable Object before, @Nullable Object after) {
     changes.add(
         lookUp(before)
             .thenCombine(lookUp(after), (old, next) -> new Object[] {name, property, old, next}));
     return this;
   }
 
-  private static CompletableFuture<Object> lookUp(Object state) {
+  private static CompletableFuture<Object> lookUp(@Nullable Object state) {
     if (!(state instanceof CompletableFuture<?> call)) {
       return CompletableFuture.completedFuture(state);
     }

@@ -5,13 +5,14 @@ import java.nio.CharBuffer;
 import java.nio.charset.CharacterCodingException;
 import java.nio.charset.StandardCharsets;
 import java.util.HexFormat;
+import org.jspecify.annotations.Nullable;
 
 /** Formats arbitrary bytes so that they cannot break a line or control a terminal. */
 public final class PrintableBytes {
   private PrintableBytes() {}
 
   /** Returns the first {@code maxBytes} as quoted text if they are UTF-8, otherwise in hex. */
-  public static String format(byte[] bytes, int maxBytes) {
+  public static String format(byte @Nullable [] bytes, int maxBytes) {
     if (bytes == null) {
       return "null";
     }
@@ -29,7 +30,7 @@ public final class PrintableBytes {
   }
 
   /** Returns the bytes as text, or null if they are not valid UTF-8. */
-  public static String utf8OrNull(byte[] bytes) {
+  public static @Nullable String utf8OrNull(byte[] bytes) {
     try {
       return StandardCharsets.UTF_8.newDecoder().decode(ByteBuffer.wrap(bytes)).toString();
     } catch (CharacterCodingException notText) {

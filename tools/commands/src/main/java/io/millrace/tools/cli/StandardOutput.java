@@ -6,6 +6,7 @@ import java.io.OutputStream;
 import java.io.PrintStream;
 import java.nio.charset.StandardCharsets;
 import java.util.Locale;
+import org.jspecify.annotations.Nullable;
 
 /**
  * A buffered stream that remembers its first I/O error. {@link PrintStream} keeps only a flag,
@@ -26,7 +27,7 @@ final class StandardOutput extends PrintStream {
   }
 
   /** Returns the first error, or null if there was none or the pipe was merely closed. */
-  IOException failure() {
+  @Nullable IOException failure() {
     IOException failure = target.failure;
     boolean closedPipe =
         failure != null
@@ -36,7 +37,7 @@ final class StandardOutput extends PrintStream {
 
   private static final class Target extends OutputStream {
     private final OutputStream out;
-    private volatile IOException failure;
+    private volatile @Nullable IOException failure;
 
     Target(OutputStream out) {
       this.out = out;

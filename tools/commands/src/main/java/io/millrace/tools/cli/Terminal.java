@@ -1,6 +1,7 @@
 package io.millrace.tools.cli;
 
 import static java.nio.charset.StandardCharsets.UTF_8;
+import static java.util.Objects.requireNonNull;
 
 import java.io.BufferedReader;
 import java.io.FileDescriptor;
@@ -43,7 +44,7 @@ public record Terminal(
   public String readNewPassword(String user) throws IOException {
     String password;
     if (inIsTerminal()) {
-      char[] typed = System.console().readPassword("Password for %s: ", user);
+      char[] typed = requireNonNull(System.console()).readPassword("Password for %s: ", user);
       if (typed == null || !Arrays.equals(typed, System.console().readPassword("Repeat it: "))) {
         throw new CommandException("the passwords differ");
       }

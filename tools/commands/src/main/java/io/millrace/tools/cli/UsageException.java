@@ -1,6 +1,7 @@
 package io.millrace.tools.cli;
 
 import java.util.Locale;
+import org.jspecify.annotations.Nullable;
 
 /** The command line is invalid. The message is shown to the user, and the exit code is 2. */
 public final class UsageException extends RuntimeException {
@@ -10,7 +11,7 @@ public final class UsageException extends RuntimeException {
     super(message);
   }
 
-  public UsageException(String format, Object... arguments) {
+  public UsageException(String format, @Nullable Object... arguments) {
     super(String.format(Locale.ROOT, format, arguments));
   }
 }

@@ -9,6 +9,7 @@ import java.time.Instant;
 import java.util.ArrayList;
 import java.util.LinkedHashMap;
 import java.util.List;
+import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Option;
@@ -81,12 +82,12 @@ final class DlqShowCommand extends ClientCommand {
     return line;
   }
 
-  private static String stack(ConsumerRecord<byte[], byte[]> letter) {
+  private static @Nullable String stack(ConsumerRecord<byte[], byte[]> letter) {
     FailureHeaders headers = FailureHeaders.of(letter);
     return headers == null || headers.stack() == null ? null : headers.stack().strip();
   }
 
-  private static String time(long millis) {
+  private static @Nullable String time(long millis) {
     return millis == 0 ? null : Instant.ofEpochMilli(millis).toString();
   }
 }

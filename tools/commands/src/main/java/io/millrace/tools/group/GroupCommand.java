@@ -1,5 +1,7 @@
 package io.millrace.tools.group;
 
+import static java.util.Objects.requireNonNull;
+
 import io.millrace.client.admin.GroupAdmin;
 import io.millrace.inspect.DeadLetterTopics;
 import io.millrace.inspect.Formats;
@@ -138,7 +140,7 @@ public final class GroupCommand {
       List<String> names = deletion.matching(groups.keySet().stream());
       var plan = new Plan();
       for (String name : names) {
-        planMembers(plan, name, groups.get(name).members());
+        planMembers(plan, name, requireNonNull(groups.get(name)).members());
         plan.add(name, "partitions with an offset", groups.get(name).partitions(), null);
       }
       if (!dryRun.stops(context, plan)) {

@@ -22,6 +22,7 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Locale;
 import java.util.Map;
+import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.ArgGroup;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Mixin;
@@ -87,8 +88,10 @@ final class ResetCommand extends ClientCommand {
 
   @Spec private CommandSpec command;
 
+  @SuppressWarnings("NullAway.Init") // Set before its first use.
   private String topic;
-  private Integer partition;
+
+  private @Nullable Integer partition;
 
   @Override
   protected void run() throws InterruptedException {

@@ -1,5 +1,7 @@
 package io.millrace.tools.local;
 
+import static java.util.Objects.requireNonNull;
+
 import io.millrace.auth.AdminFile;
 import io.millrace.broker.BrokerMain;
 import io.millrace.broker.Extensions;
@@ -160,7 +162,7 @@ public final class BrokerCommand extends BaseCommand {
         BrokerStorage.format(disk, data, id, brokerId, voters);
       }
       if (admin != null) {
-        new AdminFile(disk, data).write(admin, password, false);
+        new AdminFile(disk, data).write(admin, requireNonNull(password), false);
       }
 
       var fields = new LinkedHashMap<String, Object>();

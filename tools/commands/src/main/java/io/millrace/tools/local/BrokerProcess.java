@@ -1,6 +1,7 @@
 package io.millrace.tools.local;
 
 import static java.nio.charset.StandardCharsets.UTF_8;
+import static java.util.Objects.requireNonNull;
 
 import io.millrace.broker.BrokerMain;
 import io.millrace.inspect.Formats;
@@ -132,7 +133,9 @@ public final class BrokerProcess {
     shell.addAll(command);
     Path directory = pidFile.getParent();
     var builder =
-        new ProcessBuilder(shell).directory(directory.toFile()).redirectError(outputFile.toFile());
+        new ProcessBuilder(shell)
+            .directory(requireNonNull(directory).toFile())
+            .redirectError(outputFile.toFile());
     // Relative, because Logback would interpret characters such as % in the name of a directory.
     builder.environment().put("MILLRACE_LOG_FILE", directory.relativize(logFile).toString());
     Process process = builder.start();

@@ -1,5 +1,7 @@
 package io.millrace.tools.local;
 
+import static java.util.Objects.requireNonNull;
+
 import io.millrace.client.MillraceClient;
 import io.millrace.inspect.Calls;
 import io.millrace.inspect.ClusterHealth;
@@ -15,6 +17,7 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.function.Function;
 import java.util.function.Predicate;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Collects the status and metadata of all brokers into a {@link ClusterHealth}. Not thread-safe.
@@ -31,12 +34,12 @@ public final class ClusterProbe {
 
   private final MillraceClient client;
   private final List<ClusterHealth.Broker> brokers;
-  private ClusterHealth latest;
+  private @Nullable ClusterHealth latest;
 
   /** The view from which progress is measured. It changes only when a group gains a leader. */
-  private ClusterHealth baseline;
+  private @Nullable ClusterHealth baseline;
 
-  private Stopwatch baselineAge;
+  private @Nullable Stopwatch baselineAge;
 
   ClusterProbe(MillraceClient client, List<ClusterHealth.Broker> brokers) {
     this.client = client;
@@ -95,12 +98,12 @@ public final class ClusterProbe {
     poll(REQUEST_TIMEOUT);
     var sinceFirst = Stopwatch.start();
     boolean overdue = false;
-    while (latest.awaitsProgress() && !overdue
+    while (requireNonNull(latest).awaitsProgress() && !overdue
         || latest.allResponded()
             && !latest.problems().isEmpty()
             && !sinceFirst.hasElapsed(SETTLE_TIME)) {
       Thread.sleep(POLL_MILLIS);
-      boolean baselineIsOld = baselineAge.hasElapsed(ClusterHealth.PROGRESS_TIME);
+      boolean baselineIsOld = requireNonNull(baselineAge).hasElapsed(ClusterHealth.PROGRESS_TIME);
       poll(REQUEST_TIMEOUT);
       // A new leader resets the baseline, and the new goals need their full time.
       overdue = baselineIsOld && baseline != latest || sinceFirst.hasElapsed(MAX_DIAGNOSIS_TIME);
@@ -112,7 +115,7 @@ public final class ClusterProbe {
   ClusterHealth await(Duration timeout, Predicate<ClusterHealth> condition)
       throws InterruptedException {
     Waits.until(timeout, POLL_MILLIS, () -> condition.test(poll(timeout.plus(REQUEST_TIMEOUT))));
-    return latest;
+    return requireNonNull(latest);
   }
 
   /** On a starved machine, one probe can take longer than the timeout of its requests. */

@@ -1,5 +1,7 @@
 package io.millrace.tools.local;
 
+import static java.util.Objects.requireNonNull;
+
 import io.millrace.auth.AdminFile;
 import io.millrace.broker.Extensions;
 import io.millrace.broker.config.ConfigException;
@@ -47,6 +49,7 @@ import java.util.UUID;
 import java.util.function.Function;
 import java.util.function.UnaryOperator;
 import java.util.stream.Stream;
+import org.jspecify.annotations.Nullable;
 
 /**
  * A cluster of broker processes on this machine, with its files in a {@link ClusterHome}.
@@ -102,8 +105,8 @@ public final class LocalCluster {
       String host,
       String heap,
       Boolean allowFaults,
-      Boolean secure,
-      String clusterId) {
+      @Nullable Boolean secure,
+      @Nullable String clusterId) {
     public Settings(
         Integer brokers, Integer basePort, String host, String heap, Boolean allowFaults) {
       this(brokers, basePort, host, heap, allowFaults, null, null);
@@ -251,7 +254,7 @@ public final class LocalCluster {
    * @param javaOptions new JVM options, or null to use the stored ones. They are stored only after
    *     a successful start, so that a typo does not break later starts.
    */
-  public void up(List<String> javaOptions, Duration timeout, Progress progress)
+  public void up(@Nullable List<String> javaOptions, Duration timeout, Progress progress)
       throws IOException, InterruptedException {
     for (int id : brokersIn(ProcessState.PAUSED)) {
       broker(id).requireRunning();
@@ -421,7 +424,8 @@ public final class LocalCluster {
           });
       Extensions.readConfig(writeConfig(trial, generated, file.withBrokerSettings(changes)));
     } catch (ConfigException e) {
-      throw new UsageException("--set: %s", e.getMessage().replace(trial + ": ", ""));
+      throw new UsageException(
+          "--set: %s", requireNonNull(e.getMessage()).replace(trial + ": ", ""));
     } finally {
       Files.delete(trial);
     }
@@ -642,7 +646,7 @@ public final class LocalCluster {
     }
   }
 
-  private static void requireUnchanged(String option, Object requested, Object stored) {
+  private static void requireUnchanged(String option, @Nullable Object requested, Object stored) {
     if (requested != null && !requested.equals(stored)) {
       throw new CommandException(
           "the existing cluster has %s %s, not %s; omit the option or use another --home",

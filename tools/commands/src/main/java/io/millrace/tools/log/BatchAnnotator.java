@@ -33,7 +33,10 @@ final class BatchAnnotator {
   private final BatchHeader header;
   private final long filePosition;
   private ByteBuffer in;
+
+  @SuppressWarnings("NullAway.Init") // Set before its first use.
   private RecordParser parser;
+
   private boolean decompressed;
   private int depth;
   private int fieldStart;

@@ -1,5 +1,7 @@
 package io.millrace.tools.log;
 
+import static java.util.Objects.requireNonNull;
+
 import com.google.protobuf.ByteString;
 import com.google.protobuf.InvalidProtocolBufferException;
 import com.google.protobuf.Message;
@@ -30,6 +32,7 @@ import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.UUID;
+import org.jspecify.annotations.Nullable;
 
 /** The decoded value of a control batch, as nested maps, lists and scalars. */
 record ControlContent(String type, Map<String, Object> fields) {
@@ -46,8 +49,8 @@ record ControlContent(String type, Map<String, Object> fields) {
     return new ControlContent(
         record.type().name(),
         switch (record.type()) {
-          case SEGMENT_HEADER -> fields(reader.header());
-          case SEGMENT_FOOTER -> fields(reader.footer());
+          case SEGMENT_HEADER -> fields(requireNonNull(reader.header()));
+          case SEGMENT_FOOTER -> fields(requireNonNull(reader.footer()));
           case CONF -> fields(GroupConfiguration.parseFrom(value));
           case BARRIER -> fields(BarrierEntry.parseFrom(value));
           case TIME -> fields(TimeEntry.parseFrom(value));
@@ -57,13 +60,21 @@ record ControlContent(String type, Map<String, Object> fields) {
           case METADATA -> metadataFields(value);
           case CLAIM, COMMIT, GROUP_DELETE -> fields(GroupCommandsEntry.parseFrom(value));
           case CLEAN_POINT -> fields(CleanPoint.parseFrom(value));
-          case TRANSACTION ->
-              fields(
-                  reader.header().identity().topicId().equals(RaftGroupId.METADATA.topicId())
-                      ? TransactionState.parseFrom(value)
-                      : TableEntry.parseFrom(value));
+          case TRANSACTION -> transactionFields(value, reader.header());
           case NO_OP -> Map.of();
         });
+  }
+
+  /**
+   * The entry's format depends on the kind of log, which a corrupt segment header does not tell.
+   */
+  private static Map<String, Object> transactionFields(
+      ByteString value, @Nullable SegmentHeader header) throws InvalidProtocolBufferException {
+    if (header == null) {
+      return Map.of("value", plain(value));
+    }
+    boolean inMetadata = header.identity().topicId().equals(RaftGroupId.METADATA.topicId());
+    return fields(inMetadata ? TransactionState.parseFrom(value) : TableEntry.parseFrom(value));
   }
 
   /** The core and its modules use different field numbers, so at most one of them finds a field. */

@@ -54,7 +54,9 @@ final class DumpCommand extends Subcommand {
   @Option(names = "--count", paramLabel = "N", description = "Print at most N batches.")
   private long limit = Long.MAX_VALUE;
 
+  @SuppressWarnings("NullAway.Init") // Set before its first use.
   private DumpPrinter printer;
+
   private boolean corrupt;
 
   @Override
@@ -81,7 +83,7 @@ final class DumpCommand extends Subcommand {
         }
       }
     } catch (LogFormatException e) {
-      throw new CommandException(e.getMessage(), e);
+      throw new CommandException(String.valueOf(e.getMessage()), e);
     } finally {
       context.terminal().out().flush();
     }

@@ -1,5 +1,7 @@
 package io.millrace.tools.log;
 
+import static java.util.Objects.requireNonNull;
+
 import com.google.protobuf.InvalidProtocolBufferException;
 import io.millrace.broker.log.inspect.CorruptRange;
 import io.millrace.broker.log.inspect.SegmentReader;
@@ -25,6 +27,7 @@ import java.util.Map;
 import java.util.Objects;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
+import org.jspecify.annotations.Nullable;
 
 /** Prints one line per batch. Columns have fixed widths because the output is streamed. */
 final class DumpPrinter {
@@ -39,17 +42,17 @@ final class DumpPrinter {
 
   /** The decoded content of a batch. Only the parts selected by the options are decoded. */
   private static final class Details {
-    ControlContent control;
+    @Nullable ControlContent control;
     List<RecordView> records = List.of();
     List<BatchAnnotator.Field> fields = List.of();
-    String problem;
+    @Nullable String problem;
   }
 
   private final Output.Format format;
   private final PrintStream out;
   private final boolean annotate;
   private final boolean records;
-  private Path file;
+  private @Nullable Path file;
 
   DumpPrinter(Output.Format format, PrintStream out, boolean annotate, boolean records) {
     this.format = format;
@@ -111,7 +114,8 @@ final class DumpPrinter {
     }
   }
 
-  private Details decode(StoredBatch batch, ByteBuffer bytes, SegmentReader reader) {
+  private Details decode(
+      StoredBatch batch, @Nullable ByteBuffer bytes, @Nullable SegmentReader reader) {
     Details details = new Details();
     if (batch.size() > MAX_BATCH_BYTES) {
       details.problem = "too large to decode";
@@ -119,12 +123,13 @@ final class DumpPrinter {
     }
     try {
       if (batch.header().isControl()) {
-        details.control = ControlContent.of(ControlBatch.decode(bytes), reader);
+        details.control =
+            ControlContent.of(ControlBatch.decode(requireNonNull(bytes)), requireNonNull(reader));
       } else if (records) {
-        details.records = BatchReader.records(bytes, MAX_BATCH_BYTES);
+        details.records = BatchReader.records(requireNonNull(bytes), MAX_BATCH_BYTES);
       }
       if (annotate) {
-        details.fields = BatchAnnotator.annotate(bytes, batch.position());
+        details.fields = BatchAnnotator.annotate(requireNonNull(bytes), batch.position());
       }
     } catch (InvalidBatchException | InvalidProtocolBufferException e) {
       details.problem = "cannot decode: " + e.getMessage();
@@ -193,13 +198,13 @@ final class DumpPrinter {
     return text.toString();
   }
 
-  private static String shown(byte[] bytes) {
+  private static String shown(byte @Nullable [] bytes) {
     return PrintableBytes.format(bytes, MAX_SHOWN_BYTES);
   }
 
   private Map<String, Object> object(String kind, long position, long bytes) {
     var object = new LinkedHashMap<String, Object>();
-    object.put("file", file.toString());
+    object.put("file", requireNonNull(file).toString());
     object.put("kind", kind.toLowerCase(Locale.ROOT));
     object.put("position", position);
     object.put("bytes", bytes);
@@ -253,7 +258,7 @@ final class DumpPrinter {
     return object;
   }
 
-  private static Long orNull(long value) {
+  private static @Nullable Long orNull(long value) {
     return value == -1 ? null : value;
   }
 

@@ -1,5 +1,7 @@
 package io.millrace.tools.log;
 
+import static java.util.Objects.requireNonNull;
+
 import io.millrace.broker.datadir.DataDirectory;
 import io.millrace.broker.datadir.DataLayout;
 import io.millrace.broker.io.Disk;
@@ -50,7 +52,8 @@ enum PathKind {
 
   /** Returns whether this is the newest segment in its directory. */
   static boolean isNewestSegment(Disk disk, Path segment) throws IOException {
-    List<SegmentName> names = SegmentName.listSegments(disk, segment.toAbsolutePath().getParent());
+    List<SegmentName> names =
+        SegmentName.listSegments(disk, requireNonNull(segment.toAbsolutePath().getParent()));
     SegmentName name = SegmentName.parse(segment);
     return name == null || names.indexOf(name) == names.size() - 1;
   }

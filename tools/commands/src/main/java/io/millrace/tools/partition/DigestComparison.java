@@ -10,6 +10,7 @@ import java.util.Map;
 import java.util.Set;
 import java.util.TreeMap;
 import java.util.TreeSet;
+import org.jspecify.annotations.Nullable;
 
 /**
  * The result of comparing the digests of entry ranges across brokers.
@@ -18,7 +19,7 @@ import java.util.TreeSet;
  * @param comparedTo the index after the last compared entry
  * @param mismatch the first range that differs, or null if all are equal
  */
-record DigestComparison(long comparedFrom, long comparedTo, Mismatch mismatch) {
+record DigestComparison(long comparedFrom, long comparedTo, @Nullable Mismatch mismatch) {
 
   /**
    * A range that differs between brokers. Upper bounds are exclusive.

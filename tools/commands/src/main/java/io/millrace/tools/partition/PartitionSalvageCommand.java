@@ -1,5 +1,7 @@
 package io.millrace.tools.partition;
 
+import static java.util.Objects.requireNonNull;
+
 import io.millrace.broker.cluster.metadata.state.ReplicaId;
 import io.millrace.client.admin.TopicDescription;
 import io.millrace.common.MillraceException;
@@ -20,6 +22,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.TreeMap;
 import java.util.concurrent.CompletableFuture;
+import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Option;
@@ -165,7 +168,7 @@ final class PartitionSalvageCommand extends ClientCommand {
   record Loss(long keptNextOffset, long keptFromOffset, long knownNextOffset) {
 
     /** Returns null if no replica is waiting for repair. */
-    static Loss of(Map<Integer, PartitionSalvageResponse> plans) {
+    static @Nullable Loss of(Map<Integer, PartitionSalvageResponse> plans) {
       long kept = -1;
       long from = 0;
       long known = -1;
@@ -235,14 +238,14 @@ final class PartitionSalvageCommand extends ClientCommand {
       Map<Integer, PartitionSalvageResponse> plans,
       Map<Integer, PartitionSalvageResponse> responses) {
     return plans.keySet().stream()
-        .filter(broker -> plans.get(broker).getWaiting())
+        .filter(broker -> requireNonNull(plans.get(broker)).getWaiting())
         .filter(broker -> !responses.containsKey(broker) || !responses.get(broker).getWaiting())
         .toList();
   }
 
   /** Sends the request to every replica. A null {@code lossFrom} requests only a report. */
   private Map<Integer, PartitionSalvageResponse> request(
-      TopicDescription.Partition replicas, String group, Long lossFrom)
+      TopicDescription.Partition replicas, String group, @Nullable Long lossFrom)
       throws InterruptedException {
     var requests = new TreeMap<Integer, CompletableFuture<PartitionSalvageResponse>>();
     replicas

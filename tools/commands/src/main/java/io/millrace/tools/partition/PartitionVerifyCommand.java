@@ -1,5 +1,7 @@
 package io.millrace.tools.partition;
 
+import static java.util.Objects.requireNonNull;
+
 import io.millrace.client.admin.Admin;
 import io.millrace.client.admin.TopicDescription;
 import io.millrace.tools.cli.ClientCommand;
@@ -45,8 +47,8 @@ final class PartitionVerifyCommand extends ClientCommand {
         rows.add(
             each.partition(),
             verdict.brokers(),
-            nothing ? null : compared.comparedFrom(),
-            nothing ? null : compared.comparedTo() - 1,
+            nothing ? null : requireNonNull(compared).comparedFrom(),
+            nothing ? null : requireNonNull(compared).comparedTo() - 1,
             verdict.isEqual() ? "equal" : verdict.problem());
       }
     }

@@ -18,6 +18,7 @@ import java.util.ArrayList;
 import java.util.HashSet;
 import java.util.List;
 import java.util.Set;
+import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.ArgGroup;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Mixin;
@@ -117,7 +118,8 @@ final class ReassignCommand extends ClientCommand {
     }
   }
 
-  private List<PartitionMove> explicit(String name, Integer partition) throws InterruptedException {
+  private List<PartitionMove> explicit(String name, @Nullable Integer partition)
+      throws InterruptedException {
     TopicDescription topic = Topics.existing(admin(), name, requestTimeout());
     validateBrokers(topic);
     if (partition != null) {

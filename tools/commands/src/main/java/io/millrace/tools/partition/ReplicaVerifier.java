@@ -1,5 +1,7 @@
 package io.millrace.tools.partition;
 
+import static java.util.Objects.requireNonNull;
+
 import io.millrace.client.admin.Admin;
 import io.millrace.client.admin.ClusterDescription;
 import io.millrace.client.admin.TopicDescription;
@@ -23,6 +25,7 @@ import java.util.Map;
 import java.util.TreeMap;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.Consumer;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Compares the index, term and checksum of every entry that all replicas have applied, and their
@@ -38,7 +41,8 @@ public final class ReplicaVerifier {
   private static final String DIFFER = "differ: ";
 
   /** The result for one partition. An empty problem means that the replicas are equal. */
-  public record Verdict(List<Integer> brokers, DigestComparison compared, String problem) {
+  public record Verdict(
+      List<Integer> brokers, @Nullable DigestComparison compared, String problem) {
     public boolean hasDiverged() {
       return problem.startsWith(DIFFER);
     }
@@ -158,7 +162,7 @@ public final class ReplicaVerifier {
       throws InterruptedException {
     var firstByBounds = new HashMap<List<Long>, Integer>();
     for (int broker : replicas.keySet()) {
-      CompactedInfo file = replicas.get(broker).getCompacted();
+      CompactedInfo file = requireNonNull(replicas.get(broker)).getCompacted();
       if (file.getBytes() > 0) {
         readCompacted(broker, replicas.get(broker).getGroup());
       }
@@ -166,7 +170,8 @@ public final class ReplicaVerifier {
           firstByBounds.putIfAbsent(
               List.of(file.getStartOffset(), file.getEndOffset(), file.getTombstoneHorizon()),
               broker);
-      if (other != null && replicas.get(other).getCompacted().getDigest() != file.getDigest()) {
+      if (other != null
+          && requireNonNull(replicas.get(other)).getCompacted().getDigest() != file.getDigest()) {
         return DIFFER + "the compacted records of brokers " + other + " and " + broker;
       }
     }
@@ -185,7 +190,7 @@ public final class ReplicaVerifier {
     }
   }
 
-  private ReplicaStatus statusOf(BrokerStatusResponse broker, int number) {
+  private @Nullable ReplicaStatus statusOf(@Nullable BrokerStatusResponse broker, int number) {
     return broker == null
         ? null
         : broker.getReplicasList().stream()
@@ -220,9 +225,10 @@ public final class ReplicaVerifier {
           (broker, index) ->
               round.put(broker, operations.digests(broker, request.setFromIndex(index).build())));
       for (int broker : round.keySet()) {
-        PartitionDigestsResponse response = Calls.await(round.get(broker), DIGEST_TIMEOUT);
-        digests.get(broker).addAll(response.getDigestsList());
-        long requested = firstUnread.remove(broker);
+        PartitionDigestsResponse response =
+            Calls.await(requireNonNull(round.get(broker)), DIGEST_TIMEOUT);
+        requireNonNull(digests.get(broker)).addAll(response.getDigestsList());
+        long requested = requireNonNull(firstUnread.remove(broker));
         // A broker that made no progress has no more entries.
         if (response.getNextIndex() > requested && response.getNextIndex() < next) {
           firstUnread.put(broker, response.getNextIndex());

@@ -1,5 +1,7 @@
 package io.millrace.tools.records;
 
+import static java.util.Objects.requireNonNull;
+
 import io.millrace.client.admin.Admin;
 import io.millrace.client.admin.OffsetSpec;
 import io.millrace.client.admin.QueueSpec;
@@ -25,6 +27,7 @@ import java.time.ZoneId;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.CompletableFuture;
+import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.ArgGroup;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Option;
@@ -108,7 +111,11 @@ public final class ConsumeCommand extends ClientCommand {
   private GroupOptions group;
 
   private final OutageCheck outages = new OutageCheck(this::confirmLeaders, System::nanoTime);
+
+  @SuppressWarnings("NullAway.Init") // Set before its first use.
   private String topic;
+
+  @SuppressWarnings("NullAway.Init") // Set before its first use.
   private List<Integer> partitions;
 
   @Override
@@ -165,7 +172,7 @@ public final class ConsumeCommand extends ClientCommand {
       throw new UsageException(
           "--group cannot be used with TOPIC/P or an offset; set offsets with group reset");
     }
-    ConsumerConfig.Builder config = group.config(topic, start.lookup());
+    ConsumerConfig.Builder config = group.config(topic, requireNonNull(start.lookup()));
     if (config.build().ackMode() == AckMode.AT_MOST_ONCE && max != null) {
       throw new UsageException(
           "--count with --ack before would lose the prefetched records; use --timeout instead");
@@ -196,9 +203,10 @@ public final class ConsumeCommand extends ClientCommand {
       if (last != null) {
         var starts = Offsets.list(client(), selected, OffsetSpec.earliest());
         var ends = follow ? Offsets.list(client(), selected, OffsetSpec.latest()) : endOffsets;
-        LastRecords.find(client(), starts, ends, last, requestTimeout()).forEach(reader::seek);
+        LastRecords.find(client(), starts, requireNonNull(ends), last, requestTimeout())
+            .forEach(reader::seek);
       } else if (start.offset() == null) {
-        reader.seek(selected, start.lookup());
+        reader.seek(selected, requireNonNull(start.lookup()));
       } else {
         requireValidOffset(start.offset(), selected, endOffsets);
         reader.seek(selected.get(0), start.offset());
@@ -227,12 +235,12 @@ public final class ConsumeCommand extends ClientCommand {
   }
 
   private void requireValidOffset(
-      long offset, List<TopicPartition> selected, Map<TopicPartition, Long> endOffsets) {
+      long offset, List<TopicPartition> selected, @Nullable Map<TopicPartition, Long> endOffsets) {
     if (selected.size() > 1) {
       throw new UsageException("--from with an offset requires one partition, such as %s/0", topic);
     }
     TopicPartition partition = selected.get(0);
-    if (!follow && offset > endOffsets.get(partition)) {
+    if (!follow && offset > requireNonNull(requireNonNull(endOffsets).get(partition))) {
       throw new CommandException(
           "--from %d is beyond the high watermark %d of %s",
           offset, endOffsets.get(partition), Formats.partition(partition));

@@ -1,5 +1,7 @@
 package io.millrace.tools.records;
 
+import static java.util.Objects.requireNonNull;
+
 import io.millrace.client.consumer.Reader;
 import io.millrace.common.TopicPartition;
 import io.millrace.inspect.Formats;
@@ -12,6 +14,7 @@ import java.io.PrintStream;
 import java.time.Duration;
 import java.util.Map;
 import java.util.Optional;
+import org.jspecify.annotations.Nullable;
 
 /** Prints the records of a reader's assigned partitions. Only {@link #stop} is thread-safe. */
 final class ConsumeRun {
@@ -25,13 +28,14 @@ final class ConsumeRun {
    * @param maxRecords 0 for no limit
    * @param idleTimeout zero for no limit. Reaching it is an error unless following the topic.
    */
-  record Limits(Map<TopicPartition, Long> endOffsets, long maxRecords, Duration idleTimeout) {
+  record Limits(
+      @Nullable Map<TopicPartition, Long> endOffsets, long maxRecords, Duration idleTimeout) {
     boolean follow() {
       return endOffsets == null;
     }
 
     boolean includes(TopicPartition partition, long offset) {
-      return follow() || offset < endOffsets.get(partition);
+      return follow() || offset < requireNonNull(requireNonNull(endOffsets).get(partition));
     }
   }
 
@@ -128,7 +132,7 @@ final class ConsumeRun {
   private boolean isFinished() {
     return reachedMax()
         || (!limits.follow()
-            && limits.endOffsets().keySet().stream()
+            && requireNonNull(limits.endOffsets()).keySet().stream()
                 .noneMatch(partition -> limits.includes(partition, reader.position(partition))));
   }
 

@@ -1,5 +1,7 @@
 package io.millrace.tools.records;
 
+import static java.util.Objects.requireNonNull;
+
 import io.millrace.tools.cli.CommandException;
 import io.millrace.tools.cli.Threads;
 import java.io.IOException;
@@ -8,6 +10,7 @@ import java.io.UncheckedIOException;
 import java.util.Arrays;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutorService;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Splits a byte stream into lines at a delimiter, without decoding it.
@@ -19,7 +22,7 @@ final class DelimitedReader implements AutoCloseable {
   private static final int READ_BYTES = 64 * 1024;
 
   private final InputStream in;
-  private final byte[] delimiter;
+  private final byte @Nullable [] delimiter;
   private final int maxLineBytes;
   private final CompletableFuture<Void> stop = new CompletableFuture<>();
   private final ExecutorService executor = Threads.newDaemonExecutor("millrace-input");
@@ -30,7 +33,7 @@ final class DelimitedReader implements AutoCloseable {
   private long lineNumber;
 
   /** With a null delimiter, the whole stream is one line, even if it is empty. */
-  DelimitedReader(InputStream in, byte[] delimiter, int maxLineBytes) {
+  DelimitedReader(InputStream in, byte @Nullable [] delimiter, int maxLineBytes) {
     this.in = in;
     this.delimiter = delimiter;
     this.maxLineBytes = maxLineBytes;
@@ -47,12 +50,12 @@ final class DelimitedReader implements AutoCloseable {
    *
    * @throws CommandException if the line is too long
    */
-  byte[] next() {
+  byte @Nullable [] next() {
     int scanned = 0;
     while (!isStopped()) {
       int found = delimiter == null ? -1 : indexOf(buffer, start + scanned, end, delimiter);
       if (found >= 0) {
-        return take(found - start, delimiter.length);
+        return take(found - start, requireNonNull(delimiter).length);
       }
       if (endOfInput) {
         return start < end || (delimiter == null && lineNumber == 0) ? take(end - start, 0) : null;

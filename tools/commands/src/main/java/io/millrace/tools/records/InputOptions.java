@@ -1,6 +1,7 @@
 package io.millrace.tools.records;
 
 import static java.nio.charset.StandardCharsets.UTF_8;
+import static java.util.Objects.requireNonNull;
 
 import io.millrace.client.producer.ProducerRecord;
 import io.millrace.common.Header;
@@ -13,6 +14,7 @@ import java.util.Objects;
 import java.util.function.Function;
 import java.util.function.UnaryOperator;
 import java.util.stream.Stream;
+import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Option;
 
 /** The options that tell {@code produce} how to turn its input into records. */
@@ -69,7 +71,8 @@ final class InputOptions {
    *
    * @throws UsageException if the options are invalid
    */
-  Function<byte[], ProducerRecord<byte[], byte[]>> parser(String topic, Integer partition) {
+  Function<byte[], ProducerRecord<byte[], byte[]>> parser(
+      String topic, @Nullable Integer partition) {
     validate();
     List<Header> added = headers.stream().map(InputOptions::parseHeader).toList();
     if (format == Format.json) {
@@ -126,10 +129,10 @@ final class InputOptions {
   }
 
   private static byte[] unescaped(String text) {
-    return bytes(Quantities.unescaped(text));
+    return requireNonNull(bytes(Quantities.unescaped(text)));
   }
 
-  private static byte[] bytes(String text) {
+  private static byte @Nullable [] bytes(String text) {
     return text == null ? null : text.getBytes(UTF_8);
   }
 }

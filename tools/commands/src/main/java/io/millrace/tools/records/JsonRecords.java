@@ -2,6 +2,7 @@ package io.millrace.tools.records;
 
 import static io.millrace.tools.cli.Output.BASE64;
 import static java.nio.charset.StandardCharsets.UTF_8;
+import static java.util.Objects.requireNonNull;
 
 import com.google.gson.Gson;
 import com.google.gson.GsonBuilder;
@@ -19,6 +20,7 @@ import java.util.ArrayList;
 import java.util.Base64;
 import java.util.List;
 import java.util.Objects;
+import org.jspecify.annotations.Nullable;
 
 /**
  * The lossless JSON form of a record, on one line.
@@ -44,7 +46,7 @@ final class JsonRecords {
   private JsonRecords() {}
 
   /** Formats a record. The delivery count is null unless the record comes from a queue. */
-  static byte[] format(ConsumerRecord<byte[], byte[]> record, Integer deliveryCount) {
+  static byte[] format(ConsumerRecord<byte[], byte[]> record, @Nullable Integer deliveryCount) {
     var object = new JsonObject();
     object.addProperty("topic", record.topic());
     object.addProperty("partition", record.partition());
@@ -73,7 +75,8 @@ final class JsonRecords {
    *
    * @throws IllegalArgumentException if the line is not a valid record
    */
-  static ProducerRecord<byte[], byte[]> parse(byte[] line, String topic, Integer partition) {
+  static ProducerRecord<byte[], byte[]> parse(
+      byte[] line, String topic, @Nullable Integer partition) {
     String text = PrintableBytes.utf8OrNull(line);
     require(text != null, INVALID_JSON);
     JsonObject object;
@@ -104,13 +107,13 @@ final class JsonRecords {
       JsonObject header = asObject(element);
       String key = takeString(header, "key");
       require(key != null, "a header has no key");
-      headers.add(new Header(key, takeBytes(header, "value")));
+      headers.add(new Header(requireNonNull(key), takeBytes(header, "value")));
       requireNoOtherFields(header);
     }
     return headers;
   }
 
-  private static byte[] takeBytes(JsonObject object, String name) {
+  private static byte @Nullable [] takeBytes(JsonObject object, String name) {
     String text = takeString(object, name);
     String base64 = takeString(object, name + BASE64);
     if (base64 == null) {
@@ -120,7 +123,7 @@ final class JsonRecords {
     return Base64.getDecoder().decode(base64);
   }
 
-  private static String takeString(JsonObject object, String name) {
+  private static @Nullable String takeString(JsonObject object, String name) {
     JsonElement element = object.remove(name);
     if (element == null || element.isJsonNull()) {
       return null;

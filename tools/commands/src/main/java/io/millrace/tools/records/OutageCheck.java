@@ -1,11 +1,14 @@
 package io.millrace.tools.records;
 
+import static java.util.Objects.requireNonNull;
+
 import io.millrace.tools.cli.CommandException;
 import java.time.Duration;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.LongSupplier;
 import java.util.function.Supplier;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Decides whether the timeout of {@code consume} means an idle topic or an outage. Not thread-safe.
@@ -25,7 +28,7 @@ final class OutageCheck {
   private final LongSupplier clockNanos;
 
   /** Null until the timeout has passed. */
-  private CompletableFuture<?> confirmation;
+  private @Nullable CompletableFuture<?> confirmation;
 
   private long timeoutNanos;
   private long recoveredNanos;
@@ -67,7 +70,7 @@ final class OutageCheck {
   }
 
   private Optional<String> leaderProblem() {
-    return confirmation
+    return requireNonNull(confirmation)
         .handle((done, error) -> Optional.ofNullable(error).map(Throwable::getMessage))
         .getNow(Optional.of("a partition has no leader that responds"));
   }

@@ -57,7 +57,8 @@ public final class Outcomes {
 
   private void addFailure(long number, Throwable error) {
     ErrorCode code = error instanceof MillraceException e ? e.code() : ErrorCode.SERVER_ERROR;
-    var failure = new Failure(code, outcomeOf(error), 1, number, error.getMessage());
+    var failure =
+        new Failure(code, outcomeOf(error), 1, number, String.valueOf(error.getMessage()));
     failures.merge(new Kind(code, failure.outcome()), failure, Failure::plus);
   }
 

@@ -15,6 +15,7 @@ import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.concurrent.atomic.AtomicLong;
 import java.util.concurrent.locks.LockSupport;
+import org.jspecify.annotations.Nullable;
 
 /**
  * The handler of {@code consume --group} and {@code --queue}. It simulates work, prints each
@@ -40,7 +41,7 @@ final class PrintingHandler implements RecordHandler<byte[], byte[]> {
   private final AtomicLong written = new AtomicLong();
   private final CountDownLatch stop = new CountDownLatch(1);
   private final AtomicInteger handling = new AtomicInteger();
-  private volatile Throwable failure;
+  private volatile @Nullable Throwable failure;
 
   PrintingHandler(RecordFormat format, PrintStream out, Behaviour behaviour) {
     this.format = format;
@@ -53,7 +54,8 @@ final class PrintingHandler implements RecordHandler<byte[], byte[]> {
     handle(record, null);
   }
 
-  void handle(ConsumerRecord<byte[], byte[]> record, Integer deliveryCount) throws IOException {
+  void handle(ConsumerRecord<byte[], byte[]> record, @Nullable Integer deliveryCount)
+      throws IOException {
     handling.incrementAndGet();
     try {
       work(record, deliveryCount);
@@ -62,7 +64,7 @@ final class PrintingHandler implements RecordHandler<byte[], byte[]> {
     }
   }
 
-  private void work(ConsumerRecord<byte[], byte[]> record, Integer deliveryCount)
+  private void work(ConsumerRecord<byte[], byte[]> record, @Nullable Integer deliveryCount)
       throws IOException {
     if (behaviour.maxRecords() > 0 && begun.incrementAndGet() > behaviour.maxRecords()) {
       throw new PostponedException("--count is reached");

@@ -1,5 +1,7 @@
 package io.millrace.tools.records;
 
+import static java.util.Objects.requireNonNull;
+
 import io.millrace.client.admin.TopicDescription;
 import io.millrace.client.producer.Producer;
 import io.millrace.client.producer.ProducerConfig;
@@ -53,7 +55,8 @@ public final class ProduceCommand extends ClientCommand {
     var parser = input.parser(topic, partition).andThen(delivery::applyTo);
     ProducerConfig config = producerOptions.config(requestTimeout());
     try (InputStream fileStream = file == null ? null : Files.newInputStream(file);
-        DelimitedReader lines = input.reader(file == null ? context.terminal().in() : fileStream);
+        DelimitedReader lines =
+            input.reader(requireNonNull(file == null ? context.terminal().in() : fileStream));
         Producer<byte[], byte[]> producer = client().producer(config)) {
       TopicDescription target = Topics.existing(admin(), topic, requestTimeout());
       if (partition != null) {

@@ -14,6 +14,7 @@ import java.util.StringJoiner;
 import java.util.function.Function;
 import java.util.regex.MatchResult;
 import java.util.regex.Pattern;
+import org.jspecify.annotations.Nullable;
 
 /** Prints records in the format selected by {@code consume --format}. Immutable. */
 final class RecordFormat {
@@ -44,7 +45,8 @@ final class RecordFormat {
   }
 
   /** Prints a record. The delivery count is null unless the record comes from a queue. */
-  void write(ConsumerRecord<byte[], byte[]> record, Integer deliveryCount, OutputStream out)
+  void write(
+      ConsumerRecord<byte[], byte[]> record, @Nullable Integer deliveryCount, OutputStream out)
       throws IOException {
     if (json) {
       out.write(JsonRecords.format(record, deliveryCount));

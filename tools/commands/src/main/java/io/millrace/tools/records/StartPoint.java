@@ -9,10 +9,11 @@ import java.time.Instant;
 import java.time.ZoneId;
 import java.time.format.DateTimeFormatter;
 import java.util.Locale;
+import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.TypeConversionException;
 
 /** The value of {@code consume --from}. Exactly one of the two components is set. */
-public record StartPoint(OffsetSpec lookup, Long offset) {
+public record StartPoint(@Nullable OffsetSpec lookup, @Nullable Long offset) {
   static StartPoint parse(String text, ZoneId zone) {
     if (text.matches("\\d{1,18}")) {
       return new StartPoint(null, Long.valueOf(text));
@@ -71,7 +72,7 @@ public record StartPoint(OffsetSpec lookup, Long offset) {
     try {
       return Quantities.duration(text.replace("-", ""));
     } catch (TypeConversionException e) {
-      throw new UsageException(e.getMessage());
+      throw new UsageException(String.valueOf(e.getMessage()));
     }
   }
 }

@@ -17,6 +17,7 @@ import io.millrace.tools.cli.UsageException;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Objects;
+import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Option;
@@ -141,7 +142,7 @@ final class AlterCommand extends ClientCommand {
         .toBuilder();
   }
 
-  private static String text(TopicSetting setting, TopicSettings all) {
+  private static @Nullable String text(TopicSetting setting, TopicSettings all) {
     return setting.isSet(all) ? SettingOptions.format(setting.range(), setting.get(all)) : null;
   }
 

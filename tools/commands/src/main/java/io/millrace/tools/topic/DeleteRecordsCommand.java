@@ -1,5 +1,7 @@
 package io.millrace.tools.topic;
 
+import static java.util.Objects.requireNonNull;
+
 import io.millrace.client.admin.Admin;
 import io.millrace.client.admin.OffsetSpec;
 import io.millrace.client.admin.TopicDescription;
@@ -16,6 +18,7 @@ import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.CompletableFuture;
+import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.ArgGroup;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Mixin;
@@ -52,8 +55,10 @@ final class DeleteRecordsCommand extends ClientCommand {
 
   @Mixin private DryRun dryRun;
 
+  @SuppressWarnings("NullAway.Init") // Set before its first use.
   private String topic;
-  private Integer partition;
+
+  private @Nullable Integer partition;
 
   @Override
   protected void run() throws InterruptedException {
@@ -81,9 +86,9 @@ final class DeleteRecordsCommand extends ClientCommand {
     var latest = Offsets.list(client(), partitions, OffsetSpec.latest());
     var plan = new Plan();
     for (TopicPartition each : partitions) {
-      long start = starts.get(each);
-      long next = Math.max(start, ends.get(each));
-      long end = latest.get(each);
+      long start = requireNonNull(starts.get(each));
+      long next = Math.max(start, requireNonNull(ends.get(each)));
+      long end = requireNonNull(latest.get(each));
       if (dryRun.isSet()) {
         Offsets.checkAtMost(each, next, end);
       }
@@ -107,7 +112,7 @@ final class DeleteRecordsCommand extends ClientCommand {
   /** Returns the first offset to keep in each partition. */
   private Map<TopicPartition, Long> ends(TopicDescription described) throws InterruptedException {
     if (!bound.all) {
-      return Map.of(new TopicPartition(topic, partition), bound.before);
+      return Map.of(new TopicPartition(topic, requireNonNull(partition)), bound.before);
     }
     List<TopicPartition> partitions =
         partition != null
@@ -119,7 +124,7 @@ final class DeleteRecordsCommand extends ClientCommand {
     // Resolve the offsets first, so that a retried request cannot delete newer records.
     Map<TopicPartition, Admin.OffsetAndTime> latest =
         await(admin().listOffsets(partitions, OffsetSpec.latest()));
-    partitions.forEach(each -> ends.put(each, latest.get(each).offset()));
+    partitions.forEach(each -> ends.put(each, requireNonNull(latest.get(each)).offset()));
     return ends;
   }
 }

@@ -22,6 +22,7 @@ import java.util.TreeMap;
 import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.Function;
+import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
@@ -215,7 +216,7 @@ final class SizesCommand extends ClientCommand {
     return held.stream().filter(each -> each.status().getTopic().equals(topic)).toList();
   }
 
-  private static String time(long millis) {
+  private static @Nullable String time(long millis) {
     return millis < 0 ? null : Instant.ofEpochMilli(millis).toString();
   }
 }

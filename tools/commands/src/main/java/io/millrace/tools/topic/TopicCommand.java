@@ -19,6 +19,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.concurrent.CompletableFuture;
 import java.util.regex.Pattern;
+import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Option;
@@ -164,7 +165,7 @@ public final class TopicCommand {
   }
 
   /** Returns a value for the output, with null for "unlimited". */
-  private static Object typed(TopicSetting setting, String value) {
+  private static @Nullable Object typed(TopicSetting setting, String value) {
     return switch (setting.range().type()) {
       case MILLIS, BYTES ->
           setting.range().zeroIsUnlimited() && value.equals("0") ? null : Long.valueOf(value);

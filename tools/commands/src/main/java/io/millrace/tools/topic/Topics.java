@@ -1,5 +1,7 @@
 package io.millrace.tools.topic;
 
+import static java.util.Objects.requireNonNull;
+
 import io.millrace.broker.config.EditDistance;
 import io.millrace.client.admin.Admin;
 import io.millrace.client.admin.OffsetSpec;
@@ -66,7 +68,11 @@ public final class Topics {
             (starts, ends) ->
                 all.stream()
                     .mapToLong(
-                        each -> Math.max(0, ends.get(each).offset() - starts.get(each).offset()))
+                        each ->
+                            Math.max(
+                                0,
+                                requireNonNull(ends.get(each)).offset()
+                                    - requireNonNull(starts.get(each)).offset()))
                     .sum());
   }
 

@@ -11,6 +11,7 @@ import io.millrace.inspect.Offsets;
 import io.millrace.inspect.RecordScanner;
 import io.millrace.tools.cli.Stopwatch;
 import java.time.Duration;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Searches dead-letter topics for the copy of a record, using their origin headers. A copy keeps
@@ -41,7 +42,8 @@ final class DeadLetterSearch {
   }
 
   /** Returns a group's copy of a record, preferring an open one, or null. */
-  Copy find(String group, RecordLocation origin, OffsetSpec from) throws InterruptedException {
+  @Nullable Copy find(String group, RecordLocation origin, OffsetSpec from)
+      throws InterruptedException {
     String topic = ConsumerConfig.deadLetterTopic(origin.topic(), group);
     if (!Calls.await(client.admin().listTopics(), timeout).contains(topic)) {
       return null;

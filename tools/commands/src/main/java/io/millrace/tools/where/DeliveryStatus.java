@@ -10,6 +10,7 @@ import java.util.Arrays;
 import java.util.List;
 import java.util.Locale;
 import java.util.Objects;
+import org.jspecify.annotations.Nullable;
 
 /**
  * The delivery state of one record in one group, as the partition's leader reports it.
@@ -20,7 +21,12 @@ import java.util.Objects;
  * @param detail a one-line explanation
  */
 record DeliveryStatus(
-    String group, State state, String member, Integer attempts, Instant dueAt, String detail) {
+    String group,
+    State state,
+    @Nullable String member,
+    @Nullable Integer attempts,
+    @Nullable Instant dueAt,
+    String detail) {
 
   enum State {
     WAITING,
@@ -101,13 +107,13 @@ record DeliveryStatus(
   }
 
   private static DeliveryStatus of(
-      OffsetFetchResult offsets, State state, String member, String detail) {
+      OffsetFetchResult offsets, State state, @Nullable String member, String detail) {
     return new DeliveryStatus(offsets.getGroup(), state, member, null, null, detail);
   }
 
   /** Adds the owner's notes that concern the record or its key, which may be null. */
   DeliveryStatus withNotes(
-      List<MemberNote> notes, OffsetFetchResult offsets, long offset, byte[] key) {
+      List<MemberNote> notes, OffsetFetchResult offsets, long offset, byte @Nullable [] key) {
     DeliveryStatus status = this;
     for (MemberNote note : notes) {
       boolean here =
@@ -130,7 +136,7 @@ record DeliveryStatus(
   /**
    * Refines the state of a committed or finished record with its dead letter, which may be null.
    */
-  DeliveryStatus withCopy(DeadLetterSearch.Copy copy, boolean searchComplete) {
+  DeliveryStatus withCopy(DeadLetterSearch.@Nullable Copy copy, boolean searchComplete) {
     if (copy == null) {
       return searchComplete ? this : withDetail("a dead letter is not ruled out");
     }

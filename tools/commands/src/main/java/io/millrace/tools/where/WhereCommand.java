@@ -1,6 +1,7 @@
 package io.millrace.tools.where;
 
 import static java.nio.charset.StandardCharsets.UTF_8;
+import static java.util.Objects.requireNonNull;
 
 import io.millrace.client.MillraceClient;
 import io.millrace.client.admin.CleanupPolicy;
@@ -30,6 +31,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Objects;
 import java.util.stream.Stream;
+import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
@@ -90,8 +92,8 @@ public final class WhereCommand extends ClientCommand {
     TopicDescription topic = Topics.existing(admin(), location.topic(), requestTimeout());
     Topics.requirePartition(location.topic(), location.partition(), topic.partitions().size());
     TopicPartition tp = location.topicPartition();
-    long start = Offsets.list(client, List.of(tp), OffsetSpec.earliest()).get(tp);
-    long end = Offsets.list(client, List.of(tp), OffsetSpec.latest()).get(tp);
+    long start = requireNonNull(Offsets.list(client, List.of(tp), OffsetSpec.earliest()).get(tp));
+    long end = requireNonNull(Offsets.list(client, List.of(tp), OffsetSpec.latest()).get(tp));
     if (location.offset() >= end) {
       throw new CommandException(
           "%s is not written yet, or an open transaction holds it back: readers of %s stop at %s",
@@ -106,7 +108,7 @@ public final class WhereCommand extends ClientCommand {
         read == null
             && topic.cleanupPolicy() == CleanupPolicy.DELETE
             && location.offset()
-                >= Offsets.list(client, List.of(tp), OffsetSpec.earliest()).get(tp);
+                >= requireNonNull(Offsets.list(client, List.of(tp), OffsetSpec.earliest()).get(tp));
     if (aborted) {
       statuses.replaceAll(DeliveryStatus::aborted);
     }
@@ -155,7 +157,7 @@ public final class WhereCommand extends ClientCommand {
     return statuses;
   }
 
-  private List<DeliveryStatus> inConsumerGroups(RecordLocation location, byte[] key)
+  private List<DeliveryStatus> inConsumerGroups(RecordLocation location, byte @Nullable [] key)
       throws InterruptedException {
     var groups = operations().groupsAt(location.topicPartition(), location.offset());
     List<DeliveryStatus> statuses = new ArrayList<>();
@@ -211,11 +213,11 @@ public final class WhereCommand extends ClientCommand {
     return rows;
   }
 
-  private static String time(long millis) {
+  private static @Nullable String time(long millis) {
     return millis < 0 ? null : Instant.ofEpochMilli(millis).toString();
   }
 
-  private static String text(byte[] bytes) {
+  private static @Nullable String text(byte @Nullable [] bytes) {
     if (bytes == null) {
       return null;
     }

@@ -13,8 +13,11 @@ import io.millrace.broker.io.LocalDisk;
 import io.millrace.broker.log.LogConfig;
 import io.millrace.broker.raft.storage.HardStateStore;
 import io.millrace.broker.replica.lifecycle.BrokerStorage;
+import io.millrace.protocol.batch.ControlBatch;
+import io.millrace.protocol.batch.ControlType;
 import io.millrace.tools.TestTerminal;
 import io.millrace.tools.cli.ExitCodes;
+import io.millrace.transaction.message.TableEntry;
 import java.io.IOException;
 import java.io.RandomAccessFile;
 import java.nio.ByteBuffer;
@@ -236,6 +239,20 @@ class LogCommandTest {
     assertThat(dump.exitCode()).isEqualTo(ExitCodes.FAILED);
     assertThat(dump.out()).containsPattern("BAD +the checksum does not match").contains("FOOT");
     assertThat(files(log)).isEqualTo(before);
+  }
+
+  @Test
+  void dumpsATableEntryBehindACorruptSegmentHeader() throws IOException {
+    StoredLog.writeMany(log, 200, 1 << 20);
+    try (StoredLog stored = StoredLog.open(log, 1 << 20)) {
+      stored.append(
+          30, ControlBatch.encode(ControlType.TRANSACTION, TableEntry.getDefaultInstance()));
+    }
+    flip(segment(log, 0), 80);
+
+    TestTerminal.Finished dump = run("log", "dump", segment(log, 0).toString());
+
+    assertThat(dump.out()).contains("BAD", "TRANSACTION");
   }
 
   @Test

@@ -78,7 +78,7 @@ final class StoredLog implements AutoCloseable, LogListener {
     }
   }
 
-  private void append(long term, ByteBuffer batch) throws IOException {
+  void append(long term, ByteBuffer batch) throws IOException {
     log.append(List.of(new BatchEntry(log.lastIndex() + 1, term, batch)));
   }
 

@@ -1,6 +1,7 @@
 package io.millrace.simulation.platform;
 
 import io.millrace.broker.common.Platform;
+import java.lang.management.ManagementFactory;
 import java.util.ArrayDeque;
 import java.util.Deque;
 import java.util.PriorityQueue;
@@ -28,6 +29,10 @@ public final class EventQueue {
 
   /** A thread that does not move for this long, in real time, waits for something unsimulated. */
   private static final int STUCK_SECONDS = 5;
+
+  private static final boolean DEBUGGING =
+      ManagementFactory.getRuntimeMXBean().getInputArguments().stream()
+          .anyMatch(option -> option.contains("jdwp"));
 
   /** Simulated time that stands still for this long, in real time, shows an endless loop. */
   private static final int BUSY_SECONDS = 120;
@@ -90,6 +95,9 @@ public final class EventQueue {
         finished.get(STUCK_SECONDS, TimeUnit.SECONDS);
         return;
       } catch (TimeoutException e) {
+        if (DEBUGGING) {
+          continue; // The task may be at a breakpoint.
+        }
         Carrier carrier = running;
         if (seen == scheduled && carrier.getState() != Thread.State.RUNNABLE) {
           throw stuck(carrier, "a task waits without telling its Platform");

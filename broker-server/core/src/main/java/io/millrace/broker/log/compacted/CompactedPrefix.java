@@ -2,6 +2,7 @@ package io.millrace.broker.log.compacted;
 
 import static java.util.Objects.requireNonNull;
 
+import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.millrace.broker.common.Platform;
 import io.millrace.broker.io.AtomicFile;
 import io.millrace.broker.io.Disk;
@@ -63,7 +64,11 @@ public final class CompactedPrefix {
   private final ReentrantLock writeLock = new ReentrantLock();
   private volatile @Nullable CompactedFile current;
   private volatile long copiedUntilNanos = Platform.current().nanoTime();
+
+  @GuardedBy("this")
   private boolean closed;
+
+  @GuardedBy("this")
   private @Nullable CorruptLogException corruption;
 
   /** Creates the object without touching its files. */

@@ -1,5 +1,6 @@
 package io.millrace.broker.log.repair;
 
+import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.millrace.broker.log.ReadableLog;
 import io.millrace.broker.log.inspect.LogInspector;
 import io.millrace.broker.log.inspect.SegmentReader;
@@ -28,8 +29,12 @@ public final class CorruptLog implements ReadableLog, AutoCloseable {
   private final List<SegmentRepair.Gap> gaps = new ArrayList<>();
   private EpochTable epochs = EpochTable.EMPTY;
   private SegmentName end;
-  private @Nullable SegmentReader reader; // guarded by this
-  private boolean closed; // guarded by this
+
+  @GuardedBy("this")
+  private @Nullable SegmentReader reader;
+
+  @GuardedBy("this")
+  private boolean closed;
 
   private CorruptLog(LogInspector inspector, List<SegmentName> segments, long suspectIndex)
       throws IOException {
@@ -147,6 +152,7 @@ public final class CorruptLog implements ReadableLog, AutoCloseable {
     return null;
   }
 
+  @GuardedBy("this")
   private void closeReader() throws IOException {
     if (reader != null) {
       reader.close();

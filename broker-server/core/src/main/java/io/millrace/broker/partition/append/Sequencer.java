@@ -2,6 +2,7 @@ package io.millrace.broker.partition.append;
 
 import static java.util.Objects.requireNonNull;
 
+import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.millrace.broker.common.Failure;
 import io.millrace.broker.common.Mark;
 import io.millrace.broker.common.Platform;
@@ -102,6 +103,8 @@ public final class Sequencer {
   private long graceEndMillis = Long.MAX_VALUE;
 
   private @Nullable Failure stopReason;
+
+  @GuardedBy("stateLock")
   private @Nullable CompletableFuture<Void> drained;
 
   /** Written under the state lock. Read without it to reject batches early. */
@@ -616,7 +619,7 @@ public final class Sequencer {
     callbacks.run();
   }
 
-  /** Fails all proposals in flight with an unknown outcome. Requires the state lock. */
+  /** Fails all proposals in flight with an unknown outcome. */
   private void abandonInFlight(String reason, Callbacks callbacks) {
     for (Proposal proposal : inFlight.all()) {
       inFlight.remove(proposal);
@@ -638,6 +641,7 @@ public final class Sequencer {
     }
   }
 
+  @GuardedBy("stateLock")
   private void checkDrained(Callbacks callbacks) {
     if (drained != null && (state != State.TRANSFERRING || inFlight.isEmpty())) {
       callbacks.add(future -> future.complete(null), drained);

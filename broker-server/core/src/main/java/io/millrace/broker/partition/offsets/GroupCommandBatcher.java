@@ -1,5 +1,6 @@
 package io.millrace.broker.partition.offsets;
 
+import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.millrace.broker.common.Account;
 import io.millrace.broker.common.Failure;
 import io.millrace.broker.common.SharedBudget;
@@ -60,11 +61,14 @@ final class GroupCommandBatcher {
   private final Function<String, GroupOffsets> offsets;
   private final PartitionEnvironment environment;
 
+  @GuardedBy("waiting")
   private final ArrayDeque<Waiting> waiting = new ArrayDeque<>();
 
   /** True while an entry is in flight or scheduled. */
+  @GuardedBy("waiting")
   private boolean busy;
 
+  @GuardedBy("waiting")
   private long lastSentMillis = Long.MIN_VALUE / 2;
 
   GroupCommandBatcher(
@@ -114,7 +118,8 @@ final class GroupCommandBatcher {
     }
   }
 
-  /** Returns the time until the next entry. Requires the lock. */
+  /** Returns the time until the next entry. */
+  @GuardedBy("waiting")
   private long delayMillis() {
     long since = environment.clock().clusterMillis() - lastSentMillis;
     return Math.max(0, INTERVAL_MILLIS - since);

@@ -2,6 +2,7 @@ package io.millrace.broker.raft.flow;
 
 import static java.util.Objects.requireNonNull;
 
+import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.millrace.broker.common.Scheduler;
 import java.util.ArrayList;
 import java.util.EnumMap;
@@ -85,10 +86,15 @@ public final class SendBudget {
   private final Scheduler scheduler;
   private final Executor readers;
 
-  // Guarded by this.
+  @GuardedBy("this")
   private final Share commits = new Share(List.of(Priority.COMMIT));
+
   private final Share catchUp = new CatchUpShare();
+
+  @GuardedBy("this")
   private final Map<Priority, Set<Sender>> waiting = new EnumMap<>(Priority.class);
+
+  @GuardedBy("this")
   private boolean recheckScheduled;
 
   /** The {@code readers} run the turns, one at a time for each share. */
@@ -156,10 +162,11 @@ public final class SendBudget {
     }
   }
 
-  private Set<Sender> queueOf(Priority priority) {
+  private synchronized Set<Sender> queueOf(Priority priority) {
     return waiting.computeIfAbsent(priority, absent -> new LinkedHashSet<>());
   }
 
+  @GuardedBy("this")
   private Share shareOf(Priority priority) {
     return priority == Priority.COMMIT ? commits : catchUp;
   }

@@ -2,6 +2,7 @@ package io.millrace.broker.raft.storage;
 
 import static java.util.Objects.requireNonNull;
 
+import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.millrace.broker.common.BrokerExecutors;
 import io.millrace.broker.common.Mark;
 import io.millrace.broker.common.Platform;
@@ -69,15 +70,18 @@ public final class HardStateStore implements AutoCloseable {
   private final Path directory;
   private final int fileBytes;
 
-  /** The current state of each group, including queued updates. Guarded by this. */
+  /** The current state of each group, including queued updates. */
+  @GuardedBy("this")
   private final Map<String, GroupRecord> states = new HashMap<>();
 
   /** The durable state of each group. Writer thread only. */
   private final Map<String, GroupRecord> written = new HashMap<>();
 
-  private final List<Change> queue = new ArrayList<>(); // Guarded by this.
+  @GuardedBy("this")
+  private final List<Change> queue = new ArrayList<>();
 
-  /** Groups with a fault that is not yet persisted. Guarded by this. */
+  /** Groups with a fault that is not yet persisted. */
+  @GuardedBy("this")
   private final Set<String> dirtyGroups = new HashSet<>();
 
   private final ScheduledExecutorService writer;
@@ -94,7 +98,9 @@ public final class HardStateStore implements AutoCloseable {
   private long sequence;
   private boolean needsRewrite; // Writer thread only.
   private String lastError = ""; // Writer thread only.
-  private boolean closed; // Guarded by this.
+
+  @GuardedBy("this")
+  private boolean closed;
 
   private HardStateStore(Disk disk, Path directory, int fileBytes, BrokerExecutors executors) {
     this.disk = disk;
@@ -158,7 +164,9 @@ public final class HardStateStore implements AutoCloseable {
             && (!contentB.clean() || contentA.lastSequence() >= contentB.lastSequence());
     HardStateFile.Content best = useA ? contentA : contentB;
     best.records().forEach(record -> apply(record, written));
-    states.putAll(written);
+    synchronized (this) {
+      states.putAll(written);
+    }
     sequence = best.lastSequence();
     if (contentA.clean()
         && contentB.clean()

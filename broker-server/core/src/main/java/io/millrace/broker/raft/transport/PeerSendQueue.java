@@ -3,6 +3,7 @@ package io.millrace.broker.raft.transport;
 import com.alipay.sofa.jraft.error.InvokeTimeoutException;
 import com.alipay.sofa.jraft.error.RemotingException;
 import com.alipay.sofa.jraft.rpc.InvokeCallback;
+import com.google.errorprone.annotations.concurrent.GuardedBy;
 import com.google.protobuf.Message;
 import io.millrace.broker.peer.PeerNetwork;
 import io.millrace.broker.peer.PeerRequestException;
@@ -38,10 +39,17 @@ final class PeerSendQueue {
   private final Link link;
   private final Executor flusher;
 
-  // The next frame. Guarded by this, which is held while sending, to keep the frames in order.
+  // The next frame. The lock is held while sending, to keep the frames in order.
+  @GuardedBy("this")
   private final List<RaftBatch.Item> requests = new ArrayList<>();
+
+  @GuardedBy("this")
   private final List<InvokeCallback> callbacks = new ArrayList<>();
+
+  @GuardedBy("this")
   private int bytes;
+
+  @GuardedBy("this")
   private long longestTimeoutMillis;
 
   /** The requests that arrive until the {@code flusher} runs its task share a frame. */
@@ -90,6 +98,7 @@ final class PeerSendQueue {
     /** By the position of the request. An element is null once it has been invoked. */
     private final @Nullable InvokeCallback[] waiting;
 
+    @GuardedBy("this")
     private int missing;
 
     SentFrame(InvokeCallback[] callbacks) {
@@ -133,6 +142,7 @@ final class PeerSendQueue {
       tasks.submit();
     }
 
+    @GuardedBy("this")
     private void complete(
         int number, @Nullable Message response, @Nullable Throwable error, TaskBatcher tasks) {
       InvokeCallback callback = number >= 0 && number < waiting.length ? waiting[number] : null;

@@ -1,5 +1,6 @@
 package io.millrace.broker.replica.repair;
 
+import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.millrace.broker.common.Platform;
 import io.millrace.broker.io.Disk;
 import io.millrace.broker.log.PartitionLog;
@@ -132,7 +133,9 @@ public final class ReplicaSource {
 
   private final Disk disk;
   private final Function<String, @Nullable Source> sources;
-  private final Map<String, CachedCheckpoint> cache = new LinkedHashMap<>(); // Guarded by itself.
+
+  @GuardedBy("cache")
+  private final Map<String, CachedCheckpoint> cache = new LinkedHashMap<>();
 
   /** The {@code sources} function maps a Raft group name to its open log, or to null. */
   public ReplicaSource(Disk disk, Function<String, @Nullable Source> sources) {

@@ -1,5 +1,7 @@
 package io.millrace.client.internal.admin;
 
+import static java.util.Objects.requireNonNull;
+
 import com.google.protobuf.Message;
 import io.millrace.client.admin.Admin;
 import io.millrace.client.admin.ClusterDescription;
@@ -229,7 +231,8 @@ public final class AdminImpl implements Admin {
             List.of(partition),
             context.newDeadline(),
             (target, topicId) -> entry.setTopicId(topicId).setBefore(before).build());
-    return deliver(results.get(partition).thenApply(result -> result.getLogStartOffset()));
+    return deliver(
+        requireNonNull(results.get(partition)).thenApply(result -> result.getLogStartOffset()));
   }
 
   @Override

@@ -1,5 +1,7 @@
 package io.millrace.client.internal.admin;
 
+import static java.util.Objects.requireNonNull;
+
 import com.google.protobuf.ByteString;
 import com.google.protobuf.Message;
 import io.millrace.client.admin.ClusterDescription;
@@ -227,7 +229,7 @@ public final class GroupAdminImpl implements GroupAdmin {
             template.toBuilder()
                 .setTopicId(topicId)
                 .setPartition(partition.partition())
-                .setOffset(offsets.get(partition))
+                .setOffset(requireNonNull(offsets.get(partition)))
                 .build();
     return Futures.all(requests.toLeaders(format, offsets.keySet(), deadline, entries))
         .thenApply(results -> null);
@@ -273,9 +275,10 @@ public final class GroupAdminImpl implements GroupAdmin {
             (ctx, entries) -> request.clone().setContext(ctx).addAllPartitions(entries).build(),
             List::of,
             GroupAdminImpl::firstError);
-    return requests
-        .toLeaders(format, List.of(partition), deadline, GroupAdminImpl::entry)
-        .get(partition)
+    return requireNonNull(
+            requests
+                .toLeaders(format, List.of(partition), deadline, GroupAdminImpl::entry)
+                .get(partition))
         .thenCompose(
             page -> {
               found.addAll(page.getResultsList());
@@ -339,7 +342,9 @@ public final class GroupAdminImpl implements GroupAdmin {
           throw error;
         }
 
-        errors.put(call.getKey(), "broker " + call.getKey() + ": " + e.getCause().getMessage());
+        errors.put(
+            call.getKey(),
+            "broker " + call.getKey() + ": " + requireNonNull(e.getCause()).getMessage());
       }
     }
     if (!errors.isEmpty() && errors.size() == completed.size()) {

@@ -1,5 +1,7 @@
 package io.millrace.client.internal.admin;
 
+import static java.util.Objects.requireNonNull;
+
 import com.google.protobuf.Message;
 import io.millrace.client.admin.QueueAdmin;
 import io.millrace.client.admin.QueueChange;
@@ -270,6 +272,7 @@ final class QueueAdminImpl implements QueueAdmin {
             (ctx, entries) -> request.build(ctx, partition),
             List::of,
             response -> ErrorInfo.getDefaultInstance());
-    return requests.toLeaders(format, List.of(target), deadline, (tp, id) -> tp).get(target);
+    return requireNonNull(
+        requests.toLeaders(format, List.of(target), deadline, (tp, id) -> tp).get(target));
   }
 }

@@ -1,5 +1,7 @@
 package io.millrace.client.internal.admin;
 
+import static java.util.Objects.requireNonNull;
+
 import io.millrace.client.admin.QueueAdmin.Counts;
 import io.millrace.client.admin.QueueAdmin.Description;
 import io.millrace.client.admin.QueueAdmin.PartitionStatus;
@@ -113,7 +115,7 @@ final class QueueConversions {
       try {
         responses.add(call.getValue().join());
       } catch (CompletionException e) {
-        errors.add("partition " + call.getKey() + ": " + e.getCause().getMessage());
+        errors.add("partition " + call.getKey() + ": " + requireNonNull(e.getCause()).getMessage());
       }
     }
     Map<String, Long> consumers = new TreeMap<>();

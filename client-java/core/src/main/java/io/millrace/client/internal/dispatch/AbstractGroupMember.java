@@ -1,5 +1,7 @@
 package io.millrace.client.internal.dispatch;
 
+import static java.util.Objects.requireNonNull;
+
 import io.millrace.client.admin.OffsetSpec;
 import io.millrace.client.consumer.AckMode;
 import io.millrace.client.consumer.ConsumerConfig;
@@ -34,6 +36,7 @@ import java.util.Optional;
 import java.util.Set;
 import java.util.concurrent.ExecutionException;
 import java.util.stream.Stream;
+import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -98,7 +101,7 @@ public abstract class AbstractGroupMember<K, V> implements GroupMember, Dispatch
     final long startedNanos = Ticks.now();
 
     /** Null until the batch is split. */
-    private List<AssignedPartition> partitions;
+    private @Nullable List<AssignedPartition> partitions;
 
     GroupAttempt(List<Task> batch, Handler<ConsumerRecord<K, V>> handler) {
       super(batch, handler, config.failurePolicy().classifier(), batchLog);
@@ -126,11 +129,11 @@ public abstract class AbstractGroupMember<K, V> implements GroupMember, Dispatch
           () ->
               !scheduler.slowdown.isActive()
                   && !isPaused()
-                  && partitions.stream().allMatch(AssignedPartition::isActive));
+                  && requireNonNull(partitions).stream().allMatch(AssignedPartition::isActive));
     }
 
     @Override
-    protected final ConsumerRecord<K, V> decode(Task task) throws IOException {
+    protected final @Nullable ConsumerRecord<K, V> decode(Task task) throws IOException {
       boolean acknowledged =
           config.ackMode() == AckMode.MANUAL && lock.get(task.pending::isSettled);
       return acknowledged ? null : task.pending.decode(decoder);

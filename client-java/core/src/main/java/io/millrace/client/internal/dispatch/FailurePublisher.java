@@ -21,6 +21,7 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.function.Consumer;
 import java.util.function.Function;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Writes copies of failed records to dead-letter topics. A missing topic is created with the
@@ -38,7 +39,7 @@ public final class FailurePublisher {
   private final Admin admin;
   private final Function<ProducerConfig, Producer<byte[], byte[]>> producerFactory;
   private final Map<String, CompletableFuture<?>> topics = new ConcurrentHashMap<>();
-  private Producer<byte[], byte[]> producer;
+  private @Nullable Producer<byte[], byte[]> producer;
   private boolean closed;
 
   public FailurePublisher(

@@ -8,6 +8,7 @@ import java.util.TreeSet;
 import java.util.WeakHashMap;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Predicate;
+import org.jspecify.annotations.Nullable;
 
 /**
  * A queue that shares workers between partitions. Each partition has its own FIFO queue. The next
@@ -58,7 +59,7 @@ final class FairQueue<E> {
   }
 
   /** Removes and returns the next element, or returns null. */
-  E poll() {
+  @Nullable E poll() {
     Flow flow = backlogged.pollFirst();
     if (flow == null) {
       return null;

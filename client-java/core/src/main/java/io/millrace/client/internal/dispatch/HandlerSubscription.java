@@ -31,6 +31,7 @@ import java.util.concurrent.TimeoutException;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.locks.Condition;
 import java.util.stream.Stream;
+import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -75,7 +76,7 @@ public final class HandlerSubscription<K, V> extends AbstractGroupMember<K, V>
   private boolean leftOnTimeout;
 
   /** Null unless the application has paused the subscription. */
-  private Stall pause;
+  private @Nullable Stall pause;
 
   private final class WorkerAttempt extends GroupAttempt {
     boolean timeoutLogged;
@@ -210,7 +211,7 @@ public final class HandlerSubscription<K, V> extends AbstractGroupMember<K, V>
   }
 
   /** Returns an attempt, or waits until there may be one and returns null. */
-  private WorkerAttempt startNextOrWait() {
+  private @Nullable WorkerAttempt startNextOrWait() {
     WorkerAttempt attempt = startNext();
     if (attempt == null && !session.isStopped() && !mayStart()) {
       lock.await(workAvailable, Ticks.NEVER);
@@ -230,7 +231,7 @@ public final class HandlerSubscription<K, V> extends AbstractGroupMember<K, V>
     return pause == null && running.size() < config.workers();
   }
 
-  private WorkerAttempt startNext() {
+  private @Nullable WorkerAttempt startNext() {
     Thread.interrupted(); // An interrupt aimed at the previous record must not fail the next one.
     List<Task> batch =
         session.isStopped() || !mayStart() ? List.of() : scheduler.next(batchSize, batchWaitNanos);

@@ -12,6 +12,7 @@ import java.util.Map;
 import java.util.TreeSet;
 import java.util.function.Function;
 import java.util.function.Predicate;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Orders records by key. Each key has a FIFO queue of which only the first items can be running, in
@@ -40,7 +41,10 @@ final class KeyQueues<T> {
   static final class KeyQueue<T> {
     private final OrderingKey key;
     private final ArrayDeque<T> items = new ArrayDeque<>();
+
+    @SuppressWarnings("NullAway.Init") // Set before its first use.
     private State state;
+
     private long dueNanos;
     private long sequence;
 
@@ -48,6 +52,7 @@ final class KeyQueues<T> {
     private int running;
 
     /** The partition under which this queue was last scheduled. */
+    @SuppressWarnings("NullAway.Init") // Set before its first use.
     private Object partition;
 
     private KeyQueue(OrderingKey key) {
@@ -103,7 +108,7 @@ final class KeyQueues<T> {
   }
 
   /** Returns the newest item of a key, or null. */
-  T last(OrderingKey key) {
+  @Nullable T last(OrderingKey key) {
     KeyQueue<T> queue = queues.get(key);
     return queue == null ? null : queue.items.peekLast();
   }
@@ -116,7 +121,7 @@ final class KeyQueues<T> {
   }
 
   /** Starts the head of the next ready queue and returns that queue, or returns null. */
-  KeyQueue<T> take() {
+  @Nullable KeyQueue<T> take() {
     KeyQueue<T> queue = ready.poll();
     if (queue != null) {
       markRunning(queue);

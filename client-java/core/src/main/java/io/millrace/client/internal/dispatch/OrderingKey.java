@@ -3,6 +3,7 @@ package io.millrace.client.internal.dispatch;
 import io.millrace.client.consumer.ConsumerRecord;
 import io.millrace.client.consumer.Ordering;
 import java.util.Arrays;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Identifies records that must be processed in order. Keys are compared by their bytes rather than
@@ -11,7 +12,7 @@ import java.util.Arrays;
  * @param scope a topic, a partition or a single record
  * @param key the record key, or null for the whole scope
  */
-record OrderingKey(String scope, byte[] key) {
+record OrderingKey(String scope, byte @Nullable [] key) {
 
   static OrderingKey of(Ordering ordering, ConsumerRecord<byte[], byte[]> record) {
     if (ordering == Ordering.KEY && record.key() != null) {

@@ -20,6 +20,7 @@ import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.Predicate;
 import java.util.stream.Stream;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Implements {@link Consumer} on the application's thread.
@@ -158,7 +159,7 @@ public final class PollingConsumer<K, V> extends AbstractGroupMember<K, V>
   }
 
   /** Handles a batch whose first records were decoded. The failure, if any, is that of the next. */
-  private void onDecoded(List<PendingRecord> batch, int decoded, Failure failure) {
+  private void onDecoded(List<PendingRecord> batch, int decoded, @Nullable Failure failure) {
     if (decoded > 0) {
       scheduler.slowdown.succeeded(decoded);
       addToPoll(batch.subList(0, decoded));

@@ -1,8 +1,11 @@
 package io.millrace.client.internal.dispatch;
 
+import static java.util.Objects.requireNonNull;
+
 import io.millrace.client.internal.group.AssignedPartition;
 import io.millrace.client.internal.group.PendingRecord;
 import java.util.List;
+import org.jspecify.annotations.Nullable;
 
 /** The processing state of one record. Guarded by the session lock. */
 final class Task {
@@ -14,10 +17,10 @@ final class Task {
 
   final long arrivedNanos;
 
-  KeyQueues.KeyQueue<Task> queue;
+  KeyQueues.@Nullable KeyQueue<Task> queue;
 
   /** The tasks with which this one was started, or null unless it is waiting for an outcome. */
-  List<Task> batch;
+  @Nullable List<Task> batch;
 
   /** Failed attempts since the record was fetched. */
   int failures;
@@ -45,5 +48,10 @@ final class Task {
   @Override
   public String toString() {
     return pending.toString();
+  }
+
+  /** Call this only once the task is scheduled. */
+  KeyQueues.KeyQueue<Task> queue() {
+    return requireNonNull(queue);
   }
 }

@@ -1,5 +1,7 @@
 package io.millrace.client.internal.dispatch;
 
+import static java.util.Objects.requireNonNull;
+
 import io.millrace.client.consumer.AckMode;
 import io.millrace.client.consumer.ConsumerConfig;
 import io.millrace.client.consumer.FailureKind;
@@ -94,7 +96,7 @@ final class TaskScheduler {
   /** Adds a record that is already being attempted. No other record with its key may be here. */
   Task addStarted(PendingRecord record) {
     Task task = add(record, Ticks.now());
-    queues.start(task.queue);
+    queues.start(task.queue());
     return task;
   }
 
@@ -133,7 +135,7 @@ final class TaskScheduler {
     List<Task> batch = new ArrayList<>();
     while (batch.size() < size && queues.hasReady()) {
       KeyQueue<Task> queue = queues.take();
-      if (!queue.first().isRetry) {
+      if (!requireNonNull(queue).first().isRetry) {
         queue.runFirst(size - batch.size(), batch);
       } else if (batch.isEmpty()) {
         counters.retriedInPlace++;
@@ -189,7 +191,7 @@ final class TaskScheduler {
     slowdown.succeeded(tasks.size());
     for (Task task : tasks) {
       task.batch = null;
-      queues.done(task.queue);
+      queues.done(task.queue());
     }
   }
 
@@ -199,7 +201,7 @@ final class TaskScheduler {
    * @param awaitDeadLetter whether the key's next record waits until the dead letter is written
    */
   void failed(Task task, Failure failure, boolean awaitDeadLetter) {
-    List<Task> stopped = stopRunning(task.queue);
+    List<Task> stopped = stopRunning(task.queue());
     if (failure.kind() != FailureKind.POSTPONED) {
       counters.failed++;
       if (task.failures++ == 0) {
@@ -230,8 +232,8 @@ final class TaskScheduler {
     List<Task> stopped = new ArrayList<>();
     for (Task task : batch) {
       if (task.isIn(batch)) {
-        stopped.addAll(stopRunning(task.queue));
-        queues.putBack(task.queue);
+        stopped.addAll(stopRunning(task.queue()));
+        queues.putBack(task.queue());
       }
     }
     withdrawRevoked(stopped);
@@ -268,8 +270,8 @@ final class TaskScheduler {
 
   private void retryInPlace(Task task, Failure failure, long delayNanos) {
     log(task, failure, "retrying in " + TimeUnit.NANOSECONDS.toMillis(delayNanos) + " ms");
-    queues.retryAt(task.queue, Ticks.now() + delayNanos);
-    task.queue.items().forEach(waiting -> waiting.pending.park());
+    queues.retryAt(task.queue(), Ticks.now() + delayNanos);
+    task.queue().items().forEach(waiting -> waiting.pending.park());
     onReady.run();
   }
 
@@ -280,7 +282,7 @@ final class TaskScheduler {
   }
 
   private void dequeue(Task task) {
-    queues.done(task.queue);
+    queues.done(task.queue());
     onReady.run();
   }
 

@@ -13,6 +13,7 @@ import io.millrace.protocol.batch.RecordView;
 import java.nio.ByteBuffer;
 import java.util.ArrayDeque;
 import java.util.concurrent.TimeUnit;
+import org.jspecify.annotations.Nullable;
 
 /**
  * The position, buffered batches and error state of one assigned partition.
@@ -37,7 +38,7 @@ final class Cursor {
     long nextOffset;
 
     /** The undelivered records, or null before decoding. Used only by the collecting thread. */
-    ArrayDeque<RecordView> records;
+    @Nullable ArrayDeque<RecordView> records;
 
     /** The number of undelivered records. Before decoding, it is an upper bound. */
     private long remaining;
@@ -53,11 +54,12 @@ final class Cursor {
   final ArrayDeque<Batch> batches = new ArrayDeque<>();
 
   /** The topic's id when it was first seen, or null until then. */
-  ByteString topicId;
+  @Nullable ByteString topicId;
 
   /** The epoch of the consumer's claim, or 0 for a reader. */
   long claimEpoch;
 
+  @SuppressWarnings("NullAway.Init") // Set before its first use.
   Fetcher.Handle handle;
 
   /** Incremented when the buffer is discarded, so that work begun earlier is ignored. */
@@ -66,7 +68,7 @@ final class Cursor {
   long lastSeekNanos;
 
   /** The position to look up, or null if {@link #position} is valid. */
-  OffsetSpec lookup;
+  @Nullable OffsetSpec lookup;
 
   boolean lookingUp;
   long position;
@@ -94,7 +96,7 @@ final class Cursor {
   boolean paused;
 
   /** The request that currently includes this partition, or null. */
-  InFlightFetch fetch;
+  @Nullable InFlightFetch fetch;
 
   long retryAtNanos;
   int failures;
@@ -106,7 +108,7 @@ final class Cursor {
   String lastError = "";
 
   /** The error that stops this partition until the application seeks, or null. */
-  MillraceException failure;
+  @Nullable MillraceException failure;
 
   /** The base offset of a batch that could not be decoded, or -1. */
   long unreadableOffset = -1;

@@ -1,5 +1,7 @@
 package io.millrace.client.internal.fetch;
 
+import static java.util.Objects.requireNonNull;
+
 import io.millrace.client.consumer.ConsumerRecord;
 import io.millrace.client.consumer.ReaderConfig;
 import io.millrace.client.errors.UnreadableBatchException;
@@ -102,7 +104,7 @@ final class FetchCollector {
     }
     cursor.lastDeliveryTurn = state.nextTurn();
     cursor.paused |= pause;
-    cursor.setRemaining(batch, batch.records.size());
+    cursor.setRemaining(batch, requireNonNull(batch.records).size());
     if (batch.records.isEmpty()) {
       cursor.position = batch.nextOffset;
       cursor.bufferedBytes -= cursor.batches.removeFirst().bytes.remaining();
@@ -129,7 +131,9 @@ final class FetchCollector {
                         BatchReader.undecoded(batch.bytes, Math.max(position, batch.baseOffset)))
                     : BatchReader.records(batch.bytes.duplicate(), config.maxDecompressedBytes()));
       }
-      return handle.filter().checkBatch(() -> filter(handle, batch.records, position, limit, out));
+      return handle
+          .filter()
+          .checkBatch(() -> filter(handle, requireNonNull(batch.records), position, limit, out));
     } finally {
       state.lock.lock();
     }

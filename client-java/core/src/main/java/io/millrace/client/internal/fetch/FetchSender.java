@@ -1,5 +1,7 @@
 package io.millrace.client.internal.fetch;
 
+import static java.util.Objects.requireNonNull;
+
 import io.millrace.client.admin.Admin.OffsetAndTime;
 import io.millrace.client.admin.OffsetSpec;
 import io.millrace.client.consumer.ReaderConfig;
@@ -24,6 +26,7 @@ import java.util.Map;
 import java.util.NavigableSet;
 import java.util.TreeSet;
 import java.util.concurrent.TimeUnit;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Keeps fetch requests and offset lookups in flight, and follows leader changes.
@@ -102,7 +105,7 @@ final class FetchSender {
     if (!lookups.isEmpty()) {
       lookUp(lookups);
     }
-    fetches.forEach(fetch -> send(fetch, view.broker(fetch.broker())));
+    fetches.forEach(fetch -> send(fetch, requireNonNull(view.broker(fetch.broker()))));
   }
 
   private void send(InFlightFetch fetch, BrokerAddress address) {
@@ -148,7 +151,7 @@ final class FetchSender {
     }
   }
 
-  private void checkTopic(Cursor cursor, TopicView topic, int leader) {
+  private void checkTopic(Cursor cursor, @Nullable TopicView topic, int leader) {
     String name = cursor.partition.topic();
     if (topic == null) {
       MillraceException error = metadata.topicError(name, cursor.lastSeekNanos);
@@ -218,7 +221,8 @@ final class FetchSender {
       boolean needed = !cursor.hasPosition() && !cursor.lookingUp && cursor.failure == null;
       if (needed && cursor.topicId != null && cursor.retryAtNanos <= now) {
         cursor.lookingUp = true;
-        due.put(cursor.partition, new Lookup(cursor, cursor.lookup, cursor.generation));
+        due.put(
+            cursor.partition, new Lookup(cursor, requireNonNull(cursor.lookup), cursor.generation));
       }
     }
     return due;
@@ -229,8 +233,7 @@ final class FetchSender {
     lookups.forEach((tp, lookup) -> specs.put(tp, lookup.spec()));
     var results = context.offsets().lookUpEach(specs, context.config().requestTimeoutMillis());
     for (Lookup lookup : lookups.values()) {
-      results
-          .get(lookup.cursor().partition)
+      requireNonNull(results.get(lookup.cursor().partition))
           .whenComplete(
               (found, failure) ->
                   state.update(context.guard(() -> onLookup(lookup, found, failure))));

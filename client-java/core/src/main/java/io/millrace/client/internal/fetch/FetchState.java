@@ -12,6 +12,7 @@ import java.util.Set;
 import java.util.concurrent.locks.Condition;
 import java.util.concurrent.locks.ReentrantLock;
 import java.util.function.Supplier;
+import org.jspecify.annotations.Nullable;
 
 /**
  * The state of a {@link Fetcher} that the application's threads share with the event loops.
@@ -32,7 +33,7 @@ final class FetchState {
   final Set<InFlightFetch> inFlight = Collections.newSetFromMap(new IdentityHashMap<>());
 
   /** The cursor whose first batch is being read outside the lock, or null. */
-  Cursor collecting;
+  @Nullable Cursor collecting;
 
   /** Unacknowledged records of partitions that have been removed. They still use credit. */
   long orphaned;

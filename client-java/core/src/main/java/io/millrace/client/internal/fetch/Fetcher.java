@@ -17,6 +17,7 @@ import java.util.List;
 import java.util.concurrent.TimeUnit;
 import java.util.function.BooleanSupplier;
 import java.util.function.Supplier;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Fetches a changing set of partitions in the background and delivers their records on demand.
@@ -67,7 +68,7 @@ public final class Fetcher {
    * @param failure the error that has stopped the partition, or null
    */
   public record Status(
-      long position, boolean paused, long recordsLost, MillraceException failure) {}
+      long position, boolean paused, long recordsLost, @Nullable MillraceException failure) {}
 
   /** The approximate heap usage of a header, without its bytes. */
   private static final int HEADER_BYTES = 96;
@@ -97,7 +98,7 @@ public final class Fetcher {
     return size;
   }
 
-  private static long length(byte[] array) {
+  private static long length(byte @Nullable [] array) {
     return array == null ? 0 : array.length;
   }
 

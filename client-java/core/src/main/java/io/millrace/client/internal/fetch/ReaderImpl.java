@@ -1,5 +1,7 @@
 package io.millrace.client.internal.fetch;
 
+import static java.util.Objects.requireNonNull;
+
 import io.millrace.client.admin.OffsetSpec;
 import io.millrace.client.consumer.ConsumerRecord;
 import io.millrace.client.consumer.FailureKind;
@@ -29,6 +31,7 @@ import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.Consumer;
 import java.util.stream.IntStream;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Implements {@link Reader} on a {@link Fetcher}. Each poll releases the previous poll's credit.
@@ -51,7 +54,7 @@ public final class ReaderImpl<K, V> implements Reader<K, V> {
   private volatile Map<TopicPartition, Fetcher.Handle> handles = Map.of();
 
   /** The topic of {@link #assignAll}, or null if the partitions were listed explicitly. */
-  private TopicView wholeTopic;
+  private @Nullable TopicView wholeTopic;
 
   public ReaderImpl(
       ClientContext context,
@@ -101,7 +104,9 @@ public final class ReaderImpl<K, V> implements Reader<K, V> {
 
   private void assignAddedPartitions() {
     TopicView now = wholeTopic == null ? null : context.metadata().view().topic(wholeTopic.name());
-    if (now == null || now.partitions() <= handles.size() || !now.id().equals(wholeTopic.id())) {
+    if (now == null
+        || now.partitions() <= handles.size()
+        || !now.id().equals(requireNonNull(wholeTopic).id())) {
       return;
     }
     Map<TopicPartition, Fetcher.Handle> assigned = new LinkedHashMap<>(handles);

@@ -1,5 +1,7 @@
 package io.millrace.client.internal.group;
 
+import static java.util.Objects.requireNonNull;
+
 import com.google.protobuf.ByteString;
 import io.millrace.client.admin.ProcessedRange;
 import io.millrace.client.consumer.AckMode;
@@ -20,6 +22,7 @@ import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
+import org.jspecify.annotations.Nullable;
 
 /**
  * One period of consuming a partition. A seek or a repeated claim closes this instance and creates
@@ -61,14 +64,15 @@ public final class AssignedPartition {
   int pendingRecords;
 
   // Null until the claim is granted.
-  PartitionProgress progress;
-  Fetcher.Handle fetch;
+  @Nullable PartitionProgress progress;
+  Fetcher.@Nullable Handle fetch;
 
   /** The progress of the claim or of the latest successful commit. */
+  @SuppressWarnings("NullAway.Init") // Set before its first use.
   ProcessedOffsets stored;
 
   /** The claim or commit in flight, or null. */
-  Call<?> request;
+  @Nullable Call<?> request;
 
   /** Why the last claim or commit was rejected, or empty. */
   String rejection = "";
@@ -77,12 +81,12 @@ public final class AssignedPartition {
   long waitingSinceNanos = Ticks.now();
 
   /** The error that has stopped fetching until the application seeks, or null. */
-  MillraceException readError;
+  @Nullable MillraceException readError;
 
   boolean readErrorThrown;
 
   /** The instance before a seek. Its commit in flight must finish before this one commits. */
-  AssignedPartition predecessor;
+  @Nullable AssignedPartition predecessor;
 
   /** Whether the next commit replaces the stored progress instead of adding to it. */
   boolean rewind;
@@ -146,7 +150,7 @@ public final class AssignedPartition {
   void startAt(ProcessedOffsets start, boolean committed) {
     progress = new PartitionProgress(start, ProcessedRanges.MAX_STORED);
     stored = start;
-    committedVersion = committed ? progress.version() : -1;
+    committedVersion = committed ? progress().version() : -1;
   }
 
   boolean hasUncommittedAcks() {
@@ -168,7 +172,7 @@ public final class AssignedPartition {
   }
 
   void releaseCredit(int records, long bytes) {
-    fetch.release(records, bytes, progress.committed());
+    fetch().release(records, bytes, progress().committed());
   }
 
   /** Decides whether the fetcher delivers a record, as specified by {@link Fetcher.Filter}. */
@@ -176,17 +180,17 @@ public final class AssignedPartition {
     if (!isActive() || paused) {
       return Fetcher.Verdict.PAUSE;
     }
-    if (record.offset() < progress.position() || progress.isInherited(record.offset())) {
+    if (record.offset() < progress().position() || progress().isInherited(record.offset())) {
       return Fetcher.Verdict.SKIP;
     }
-    if (!progress.mayTake()) {
+    if (!progress().mayTake()) {
       gapLimitReached = true;
       return Fetcher.Verdict.PAUSE;
     }
-    progress.take(record.offset());
+    progress().take(record.offset());
     if (!FailureHeaders.isAddressedTo(
         group, name.topic(), record.key(), record.value(), record.headers())) {
-      progress.done(record.offset());
+      progress().done(record.offset());
       skippedRecords = true;
       return Fetcher.Verdict.SKIP;
     }
@@ -214,18 +218,22 @@ public final class AssignedPartition {
 
   /** Returns whether the partition is healthy and only waiting for new records. */
   boolean isCaughtUp() {
-    return isActive() && !paused && lastError().isEmpty() && progress.open() == 0 && fetch.isIdle();
+    return isActive()
+        && !paused
+        && lastError().isEmpty()
+        && progress().open() == 0
+        && fetch().isIdle();
   }
 
   boolean hasProblem() {
-    return !lastError().isEmpty() || (isActive() && fetch.isRetrying());
+    return !lastError().isEmpty() || (isActive() && fetch().isRetrying());
   }
 
   String health() {
     String text =
         switch (state) {
           case CLAIMING -> name + ": claiming with epoch " + assignment.claimEpoch();
-          case ACTIVE -> fetch.health() + "; " + progress + (paused ? "; paused" : "");
+          case ACTIVE -> fetch().health() + "; " + progress + (paused ? "; paused" : "");
           case RELEASING, CLOSED -> name + ": releasing, " + pendingRecords + " records in flight";
         };
     if (gapLimitReached) {
@@ -233,7 +241,7 @@ public final class AssignedPartition {
           "; at the limit of "
               + ProcessedRanges.MAX_STORED
               + " commit gaps, waiting for offset "
-              + progress.oldestOpen();
+              + progress().oldestOpen();
     }
     return lastError().isEmpty() ? text : text + " (" + lastError() + ")";
   }
@@ -241,5 +249,15 @@ public final class AssignedPartition {
   @Override
   public String toString() {
     return name.toString();
+  }
+
+  /** Call this only once the partition is claimed. */
+  PartitionProgress progress() {
+    return requireNonNull(progress);
+  }
+
+  /** Call this only once the partition is claimed. */
+  Fetcher.Handle fetch() {
+    return requireNonNull(fetch);
   }
 }

@@ -1,5 +1,7 @@
 package io.millrace.client.internal.group;
 
+import static java.util.Objects.requireNonNull;
+
 import com.google.protobuf.ByteString;
 import io.millrace.client.admin.OffsetSpec;
 import io.millrace.client.admin.ProcessedRange;
@@ -74,7 +76,7 @@ final class Claims {
     context
         .offsets()
         .lookUp(Map.of(partition.name, start), context.config().requestTimeoutMillis())
-        .thenApply(offsets -> offsets.get(partition.name).offset())
+        .thenApply(offsets -> requireNonNull(offsets.get(partition.name)).offset())
         .whenComplete(
             (offset, error) -> session.schedule(() -> onLookUp(partition, offset, error), 0));
   }

@@ -1,5 +1,7 @@
 package io.millrace.client.internal.group;
 
+import static java.util.Objects.requireNonNull;
+
 import com.google.protobuf.ByteString;
 import io.millrace.client.consumer.GroupMember;
 import io.millrace.client.errors.CommitFailedException;
@@ -100,7 +102,7 @@ final class Commits {
       }
       // The final commit also releases the claim, so it is sent even without new progress.
       boolean release = partition.state == State.RELEASING && partition.pendingRecords == 0;
-      if (release || partition.committedVersion != partition.progress.version()) {
+      if (release || partition.committedVersion != partition.progress().version()) {
         CommitCall call = new CommitCall(partition, Snapshot.of(partition, release), 0);
         partition.request = call;
         calls.add(call);
@@ -121,7 +123,7 @@ final class Commits {
         () -> {
           for (AssignedPartition partition : session.partitions.values()) {
             if (partition.isClaimed()) {
-              versions.put(partition, partition.progress.version());
+              versions.put(partition, partition.progress().version());
             }
           }
           flush();
@@ -132,7 +134,9 @@ final class Commits {
   private void awaitVersions(Map<AssignedPartition, Long> versions, long timeoutMillis) {
     Set<AssignedPartition> partitions = versions.keySet();
     Predicate<AssignedPartition> waiting =
-        partition -> partition.isClaimed() && partition.committedVersion < versions.get(partition);
+        partition ->
+            partition.isClaimed()
+                && partition.committedVersion < requireNonNull(versions.get(partition));
     boolean finished = session.await(() -> partitions.stream().noneMatch(waiting), timeoutMillis);
     session.checkNotFailed();
     // A concurrent call may already have cleared these losses.
@@ -158,11 +162,11 @@ final class Commits {
   private record Snapshot(
       ProcessedOffsets progress, long version, List<ProcessedOffsets> parts, boolean release) {
     static Snapshot of(AssignedPartition partition, boolean release) {
-      ProcessedOffsets progress = partition.progress.current();
+      ProcessedOffsets progress = partition.progress().current();
       // A leader that was short of memory has dropped ranges, so the final commit sends all again.
       ProcessedOffsets stored = release ? new ProcessedOffsets(0, List.of()) : partition.stored;
       return new Snapshot(
-          progress, partition.progress.version(), progress.commitsAfter(stored), release);
+          progress, partition.progress().version(), progress.commitsAfter(stored), release);
     }
   }
 

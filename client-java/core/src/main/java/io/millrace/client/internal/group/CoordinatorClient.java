@@ -1,5 +1,7 @@
 package io.millrace.client.internal.group;
 
+import static java.util.Objects.requireNonNull;
+
 import io.millrace.client.consumer.ConsumerConfig;
 import io.millrace.client.internal.group.Membership.Assigned;
 import io.millrace.client.internal.group.Membership.Heartbeat;
@@ -25,6 +27,7 @@ import java.util.List;
 import java.util.Locale;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
+import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -59,7 +62,7 @@ final class CoordinatorClient {
   private int inFlight;
   private int failures;
   private int idleResponses;
-  private BrokerAddress coordinator;
+  private @Nullable BrokerAddress coordinator;
   private String lastError = "";
   private long lastResponseNanos = Ticks.now();
 
@@ -197,7 +200,7 @@ final class CoordinatorClient {
     if (error instanceof BrokerErrorException e) {
       delayNanos = Math.max(delayNanos, TimeUnit.MILLISECONDS.toNanos(e.throttleMillis()));
       if (e.leaderOrNull() != null) {
-        session.lock.defer(() -> metadata.coordinatorHint(e.leaderOrNull()));
+        session.lock.defer(() -> metadata.coordinatorHint(requireNonNull(e.leaderOrNull())));
       }
     }
     backOff(error.getMessage(), delayNanos);

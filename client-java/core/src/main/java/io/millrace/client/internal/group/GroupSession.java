@@ -1,5 +1,7 @@
 package io.millrace.client.internal.group;
 
+import static java.util.Objects.requireNonNull;
+
 import io.millrace.client.admin.ProcessedRange;
 import io.millrace.client.consumer.AckMode;
 import io.millrace.client.consumer.ConsumerConfig;
@@ -47,6 +49,7 @@ import java.util.function.BooleanSupplier;
 import java.util.function.Consumer;
 import java.util.function.Predicate;
 import java.util.function.Supplier;
+import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -85,10 +88,13 @@ public final class GroupSession {
   private final Set<String> missingTopics = new TreeSet<>();
   private final long startNanos = Ticks.now();
   private final CompletableFuture<Void> left = new CompletableFuture<>();
+
+  @SuppressWarnings("NullAway.Init") // Set before its first use.
   private Dispatcher dispatcher;
+
   private boolean closing;
   private boolean stopped;
-  private MillraceException fatalError;
+  private @Nullable MillraceException fatalError;
 
   /** Connects the fetcher's records to their partition. */
   private record PartitionFilter(SessionLock lock, AssignedPartition partition)
@@ -225,13 +231,13 @@ public final class GroupSession {
           partition,
           result.getLogStartOffset());
       counters.lostBeforeClaim += recordsLost;
-      partition.progress.skipTo(result.getLogStartOffset());
+      partition.progress().skipTo(result.getLogStartOffset());
       reportRecordsLost(partition, recordsLost);
     }
     startFetching(partition);
     if (!partition.announced) {
       partition.announced = true;
-      long offset = partition.progress.position();
+      long offset = partition.progress().position();
       LOG.info("Group {}: consuming {} from offset {}", config.group(), partition, offset);
       notifyListener(listener -> listener.onAssigned(partition.name, offset));
     }
@@ -243,11 +249,11 @@ public final class GroupSession {
         fetcher.add(
             partition.name,
             partition.topicId(),
-            partition.progress.position(),
+            partition.progress().position(),
             partition.assignment.claimEpoch(),
             new PartitionFilter(lock, partition));
     if (partition.paused) {
-      partition.fetch.pause();
+      partition.fetch().pause();
     }
     fetcher.wakeup();
   }
@@ -256,7 +262,7 @@ public final class GroupSession {
   private void beginRelease(AssignedPartition partition) {
     if (partition.isActive()) {
       partition.state = State.RELEASING;
-      partition.fetch.remove();
+      partition.fetch().remove();
       withdraw(partition);
       commits.flush();
     } else if (partition.state == State.CLAIMING) {
@@ -336,7 +342,7 @@ public final class GroupSession {
     partition.state = State.CLOSED;
     partitions.remove(partition.name, partition);
     if (partition.fetch != null) {
-      partition.fetch.remove();
+      partition.fetch().remove();
     }
     if (partition.atMostOnce) {
       // Queued records are already committed. No other member will get them, so they stay queued.
@@ -358,7 +364,7 @@ public final class GroupSession {
     undelivered.forEach(PendingRecord::settle);
     if (partition.atMostOnce && !undelivered.isEmpty()) {
       List<Long> offsets = undelivered.stream().map(each -> each.record().offset()).toList();
-      partition.rewindOnRelease = partition.progress.reopen(offsets);
+      partition.rewindOnRelease = partition.progress().reopen(offsets);
       if (!partition.rewindOnRelease) {
         LOG.warn(
             "Group {}: dropping {} at-most-once records of {}; undoing their commit needs too many gaps",
@@ -419,8 +425,8 @@ public final class GroupSession {
       }
       PendingRecord record = new PendingRecord(partition, delivery.record());
       if (partition.atMostOnce) {
-        partition.progress.done(delivery.record().offset());
-        partition.awaitingCommit.add(new AwaitingCommit(record, partition.progress.version()));
+        partition.progress().done(delivery.record().offset());
+        partition.awaitingCommit.add(new AwaitingCommit(record, partition.progress().version()));
       } else {
         records.add(record);
       }
@@ -450,15 +456,15 @@ public final class GroupSession {
     if (!partition.isActive()) {
       return;
     }
-    partition.gapLimitReached &= !partition.progress.mayTake();
-    Fetcher.Status status = partition.fetch.status();
+    partition.gapLimitReached &= !partition.progress().mayTake();
+    Fetcher.Status status = partition.fetch().status();
     if (status.paused() && !partition.gapLimitReached && !partition.paused) {
-      partition.fetch.resume();
+      partition.fetch().resume();
     }
     partition.fetchPosition = status.position();
-    long version = partition.progress.version();
-    partition.progress.skipTo(partition.fetchPosition);
-    if (partition.skippedRecords || partition.progress.version() != version) {
+    long version = partition.progress().version();
+    partition.progress().skipTo(partition.fetchPosition);
+    if (partition.skippedRecords || partition.progress().version() != version) {
       partition.skippedRecords = false;
       commits.onProgress(partition);
     }
@@ -513,7 +519,7 @@ public final class GroupSession {
   }
 
   /** Returns the pending record that the application received as this instance, or null. */
-  public PendingRecord findPending(ConsumerRecord<?, ?> record) {
+  public @Nullable PendingRecord findPending(ConsumerRecord<?, ?> record) {
     AssignedPartition partition = partitions.get(record.topicPartition());
     PendingRecord pending = partition == null ? null : partition.awaitingAck.get(record.offset());
     return pending != null && pending.delivered() == record ? pending : null;
@@ -555,9 +561,9 @@ public final class GroupSession {
         commits.onProgressLost(partition);
       }
     } else if (!partition.atMostOnce) {
-      partition.progress.done(record.record().offset());
-      partition.progress.skipTo(partition.fetchPosition);
-      partition.acknowledgedVersion = partition.progress.version();
+      partition.progress().done(record.record().offset());
+      partition.progress().skipTo(partition.fetchPosition);
+      partition.acknowledgedVersion = partition.progress().version();
       if (partition.gapLimitReached) {
         fetcher.wakeup();
       }
@@ -579,7 +585,7 @@ public final class GroupSession {
 
   public Set<TopicPartition> assignment() {
     Set<TopicPartition> active = new LinkedHashSet<>(partitions.keySet());
-    active.removeIf(name -> !partitions.get(name).isActive());
+    active.removeIf(name -> !requireNonNull(partitions.get(name)).isActive());
     return active;
   }
 
@@ -597,9 +603,9 @@ public final class GroupSession {
     checkAssigned(names);
     for (TopicPartition name : names) {
       AssignedPartition partition = partitions.get(name);
-      partition.paused = paused;
+      requireNonNull(partition).paused = paused;
       if (paused) {
-        partition.fetch.pause();
+        partition.fetch().pause();
       }
     }
     fetcher.wakeup();
@@ -610,9 +616,10 @@ public final class GroupSession {
     offsets.forEach(
         (name, offset) -> {
           AssignedPartition previous = partitions.get(name);
-          close(previous);
-          AssignedPartition partition = replace(previous);
-          partition.predecessor = previous.request != null ? previous : previous.predecessor;
+          close(requireNonNull(previous));
+          AssignedPartition partition = replace(requireNonNull(previous));
+          partition.predecessor =
+              requireNonNull(previous).request != null ? previous : previous.predecessor;
           partition.rewind = true;
           partition.startAt(new ProcessedOffsets(offset, List.of()), false);
           startFetching(partition);
@@ -766,7 +773,7 @@ public final class GroupSession {
     LOG.error(
         "Group {}: the consumer has stopped after a fatal error: {}",
         config.group(),
-        fatalError.getMessage(),
+        requireNonNull(fatalError).getMessage(),
         fatalError.getCause());
   }
 

@@ -7,6 +7,7 @@ import io.millrace.client.internal.handle.RecordDecoder;
 import java.io.IOException;
 import java.lang.ref.WeakReference;
 import java.util.List;
+import org.jspecify.annotations.Nullable;
 
 /**
  * A record that has been taken from the fetcher and not yet acknowledged or abandoned. It holds one
@@ -18,13 +19,13 @@ public final class PendingRecord {
   private ConsumerRecord<byte[], byte[]> record;
 
   /** Weak, so that a record which the application drops without an ack does not stay in memory. */
-  private volatile WeakReference<ConsumerRecord<?, ?>> delivered;
+  private volatile @Nullable WeakReference<ConsumerRecord<?, ?>> delivered;
 
   private boolean parked;
   private boolean settled;
 
   /** The acks of the unfinished transaction that includes this record, or null. */
-  TransactionAcks transaction;
+  @Nullable TransactionAcks transaction;
 
   PendingRecord(AssignedPartition partition, ConsumerRecord<byte[], byte[]> record) {
     this.partition = partition;
@@ -53,7 +54,7 @@ public final class PendingRecord {
   }
 
   /** Returns the instance of the latest attempt, which identifies the record in a manual ack. */
-  ConsumerRecord<?, ?> delivered() {
+  @Nullable ConsumerRecord<?, ?> delivered() {
     return delivered == null ? null : delivered.get();
   }
 

@@ -15,6 +15,7 @@ import java.util.HashMap;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
+import org.jspecify.annotations.Nullable;
 
 /**
  * The records of one consumer that one transaction acknowledges. They stay pending in the session
@@ -33,7 +34,7 @@ public final class TransactionAcks {
   private final Map<AssignedPartition, List<PendingRecord>> records = new LinkedHashMap<>();
 
   /** A record that was not pending when it was added, or null. */
-  private ConsumerRecord<?, ?> notPending;
+  private @Nullable ConsumerRecord<?, ?> notPending;
 
   public TransactionAcks(GroupSession session) {
     this.session = session;
@@ -114,7 +115,7 @@ public final class TransactionAcks {
           // Stage the whole progress. The records' own ranges would leave gaps for the leader to
           // keep.
           List<Long> offsets = pending.stream().map(each -> each.record().offset()).toList();
-          var parts = partition.progress.currentWith(offsets).commitsAfter(partition.stored);
+          var parts = partition.progress().currentWith(offsets).commitsAfter(partition.stored);
           for (int i = 0; i < parts.size(); i++) {
             if (i == rounds.size()) {
               rounds.add(new HashMap<>());

@@ -10,6 +10,7 @@ import java.util.Objects;
 import java.util.concurrent.CancellationException;
 import java.util.concurrent.CompletionStage;
 import java.util.function.Function;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Takes one record, or a batch, from its bytes to an outcome. A subclass connects it to a group or
@@ -39,7 +40,7 @@ public abstract class Attempt<T, R> {
   public final List<T> records;
 
   private final Handler<R> handler;
-  private final Function<Throwable, FailureKind> classifier;
+  private final Function<Throwable, @Nullable FailureKind> classifier;
   private final RateLimitedLog log;
 
   /** The records to which the result of the call applies. Empty after a split. */
@@ -51,7 +52,7 @@ public abstract class Attempt<T, R> {
   protected Attempt(
       List<T> records,
       Handler<R> handler,
-      Function<Throwable, FailureKind> classifier,
+      Function<Throwable, @Nullable FailureKind> classifier,
       RateLimitedLog log) {
     this.records = records;
     this.handler = handler;
@@ -66,7 +67,7 @@ public abstract class Attempt<T, R> {
   protected abstract boolean maySplit();
 
   /** Returns null if the application has acknowledged the record in a call that then failed. */
-  protected abstract R decode(T record) throws IOException;
+  protected abstract @Nullable R decode(T record) throws IOException;
 
   protected abstract void succeeded(List<T> part);
 
@@ -137,7 +138,7 @@ public abstract class Attempt<T, R> {
     settle(called, thrown);
   }
 
-  private void settle(List<T> part, Throwable thrown) {
+  private void settle(List<T> part, @Nullable Throwable thrown) {
     if (part.isEmpty()) {
       return;
     }

@@ -8,6 +8,7 @@ import java.util.Objects;
 import java.util.function.Function;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
+import org.jspecify.annotations.Nullable;
 
 /** What a serde or a handler has thrown for one record, and whether a retry can help. */
 public record Failure(Throwable cause, FailureKind kind) {
@@ -19,7 +20,8 @@ public record Failure(Throwable cause, FailureKind kind) {
    * Runs the application's classifier, so the caller must hold no lock. The kind is {@link
    * FailureKind#UNKNOWN} if the classifier throws or returns null.
    */
-  public static Failure classify(Throwable cause, Function<Throwable, FailureKind> classifier) {
+  public static Failure classify(
+      Throwable cause, Function<Throwable, @Nullable FailureKind> classifier) {
 
     try {
       return new Failure(

@@ -7,6 +7,7 @@ import io.millrace.common.Header;
 import java.io.IOException;
 import java.io.UncheckedIOException;
 import java.util.List;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Turns a stored record into the one that the application sees. Each call works on a copy of the
@@ -50,7 +51,7 @@ public record RecordDecoder<K, V>(Serde<K> keySerde, Serde<V> valueSerde) {
         : headers.stream().map(header -> new Header(header.key(), copy(header.value()))).toList();
   }
 
-  private static byte[] copy(byte[] bytes) {
+  private static byte @Nullable [] copy(byte @Nullable [] bytes) {
     return bytes == null ? null : bytes.clone();
   }
 }

@@ -8,6 +8,7 @@ import java.util.List;
 import java.util.Set;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Supplier;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Picks brokers in turn for requests that any broker can serve, preferring those that are connected
@@ -56,7 +57,7 @@ final class BrokerPicker {
   }
 
   /** Returns a broker that has not been tried, or null. */
-  synchronized BrokerAddress next(Set<BrokerAddress> tried) {
+  synchronized @Nullable BrokerAddress next(Set<BrokerAddress> tried) {
     List<BrokerAddress> candidates = all().stream().filter(a -> !tried.contains(a)).toList();
     if (candidates.isEmpty()) {
       return null;

@@ -5,6 +5,7 @@ import io.millrace.client.internal.util.Deadline;
 import io.millrace.common.ErrorCode;
 import io.millrace.common.MillraceException;
 import java.util.concurrent.CompletableFuture;
+import org.jspecify.annotations.Nullable;
 
 /**
  * An operation that the {@link RequestDriver} retries. Subclasses decide where an attempt is sent;
@@ -31,7 +32,7 @@ public abstract class Call<T> {
   /** True once an attempt has ended without showing whether the broker applied it. */
   boolean maybeApplied;
 
-  volatile MillraceException lastError;
+  volatile @Nullable MillraceException lastError;
 
   Call(String description, Api.Effect effect, Deadline deadline) {
     this.description = description;

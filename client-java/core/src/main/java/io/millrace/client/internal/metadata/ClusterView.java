@@ -2,6 +2,7 @@ package io.millrace.client.internal.metadata;
 
 import io.millrace.client.internal.network.BrokerAddress;
 import java.util.Map;
+import org.jspecify.annotations.Nullable;
 
 /**
  * An immutable snapshot of the client's metadata.
@@ -19,12 +20,12 @@ public record ClusterView(
   static final ClusterView EMPTY = new ClusterView(0, Map.of(), Map.of(), 0);
 
   /** Returns the topic, or null if it is unknown. */
-  public TopicView topic(String name) {
+  public @Nullable TopicView topic(String name) {
     return topics.get(name);
   }
 
   /** Returns the broker's address, or null if it is unknown. */
-  public BrokerAddress broker(int id) {
+  public @Nullable BrokerAddress broker(int id) {
     return brokers.get(id);
   }
 }

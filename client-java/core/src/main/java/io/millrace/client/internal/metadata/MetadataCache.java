@@ -1,5 +1,8 @@
 package io.millrace.client.internal.metadata;
 
+import static java.util.Objects.requireNonNull;
+
+import com.google.errorprone.annotations.concurrent.GuardedBy;
 import com.google.protobuf.ByteString;
 import io.millrace.client.errors.UnknownTopicException;
 import io.millrace.client.errors.UnreachableException;
@@ -35,6 +38,7 @@ import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
+import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -78,18 +82,28 @@ public final class MetadataCache {
   private final List<Runnable> listeners = new CopyOnWriteArrayList<>();
 
   private volatile ClusterView view = ClusterView.EMPTY;
-  private volatile Rejection rejection;
+  private volatile @Nullable Rejection rejection;
 
   /** When the last successful refresh started. */
   private volatile long refreshedNanos = -1;
 
   private final Object lock = new Object();
-  // Guarded by lock.
+
+  @GuardedBy("lock")
   private boolean running;
+
+  @GuardedBy("lock")
   private boolean refreshAgain;
+
+  @GuardedBy("lock")
   private int failures;
+
+  @GuardedBy("lock")
   private long lastStartNanos;
+
+  @GuardedBy("lock")
   private List<CompletableFuture<ClusterView>> waiters = new ArrayList<>();
+
   private volatile boolean closed;
 
   public MetadataCache(ClientSettings config, Connections connections, FatalErrorHandler errors) {
@@ -158,7 +172,7 @@ public final class MetadataCache {
    *
    * @param sinceNanos when the operation started, in {@link Ticks}
    */
-  public MillraceException topicError(String topic, long sinceNanos) {
+  public @Nullable MillraceException topicError(String topic, long sinceNanos) {
     long graceNanos = TimeUnit.MILLISECONDS.toNanos(config.unknownTopicMillis());
     if (reportedUnknownNanos(topic) >= sinceNanos + graceNanos) {
       return new UnknownTopicException(
@@ -171,7 +185,7 @@ public final class MetadataCache {
   }
 
   /** Returns the permanent error of a refresh after a time in {@link Ticks}, or null. */
-  public MillraceException rejectionSince(long sinceNanos) {
+  public @Nullable MillraceException rejectionSince(long sinceNanos) {
     Rejection last = rejection;
     return last != null && last.nanos() >= sinceNanos ? last.error() : null;
   }
@@ -185,7 +199,7 @@ public final class MetadataCache {
   }
 
   /** Like {@link #topicError}, for a partition that may be missing from its topic. */
-  public MillraceException partitionError(TopicPartition partition, long sinceNanos) {
+  public @Nullable MillraceException partitionError(TopicPartition partition, long sinceNanos) {
     TopicView topic = isRefreshedSince(sinceNanos) ? view.topic(partition.topic()) : null;
     return topic == null ? null : topic.partitionError(partition.partition());
   }
@@ -222,7 +236,7 @@ public final class MetadataCache {
   /**
    * @param fresh true to start another refresh after one that is already in flight
    */
-  private void start(CompletableFuture<ClusterView> waiterOrNull, boolean fresh) {
+  private void start(@Nullable CompletableFuture<ClusterView> waiterOrNull, boolean fresh) {
     long delayNanos;
     synchronized (lock) {
       if (closed) {
@@ -345,7 +359,8 @@ public final class MetadataCache {
   }
 
   /** Applies the leader named in an error response, unless the hint is empty or stale. */
-  public void leaderHint(String topic, ByteString topicId, int partition, LeaderHint hint) {
+  public void leaderHint(
+      String topic, @Nullable ByteString topicId, int partition, LeaderHint hint) {
     synchronized (lock) {
       TopicView known = view.topic(topic);
       if (hint.getBrokerId() == TopicView.NO_LEADER
@@ -433,7 +448,10 @@ public final class MetadataCache {
         if (closed) {
           throw closedError();
         }
-        LOG.debug("Failed to fetch metadata for topic {}: {}", topic, e.getCause().getMessage());
+        LOG.debug(
+            "Failed to fetch metadata for topic {}: {}",
+            topic,
+            requireNonNull(e.getCause()).getMessage());
       } catch (TimeoutException e) {
         LOG.trace("Still waiting for metadata of topic {}", topic);
       }

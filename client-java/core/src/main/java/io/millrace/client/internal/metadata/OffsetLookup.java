@@ -1,5 +1,7 @@
 package io.millrace.client.internal.metadata;
 
+import static java.util.Objects.requireNonNull;
+
 import com.google.protobuf.ByteString;
 import io.millrace.client.admin.Admin.OffsetAndTime;
 import io.millrace.client.admin.OffsetSpec;
@@ -52,7 +54,7 @@ public final class OffsetLookup {
             FORMAT,
             specs.keySet(),
             Deadline.after(timeoutMillis),
-            (partition, id) -> entry(partition, id, specs.get(partition)))
+            (partition, id) -> entry(partition, id, requireNonNull(specs.get(partition))))
         .forEach((partition, result) -> offsets.put(partition, result.thenApply(this::offset)));
     return offsets;
   }

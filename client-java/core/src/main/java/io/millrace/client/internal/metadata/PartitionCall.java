@@ -11,6 +11,7 @@ import io.millrace.protocol.message.RequestContext;
 import java.util.List;
 import java.util.function.BiFunction;
 import java.util.function.Function;
+import org.jspecify.annotations.Nullable;
 
 /**
  * A call to the leader of one partition. The driver combines calls that share a {@link Format}
@@ -38,15 +39,16 @@ public abstract class PartitionCall<E, T> extends Call<T> {
   final TopicPartition partition;
 
   /** The topic id that the call is restricted to, or null to use the name's current id. */
-  final ByteString requiredTopicId;
+  final @Nullable ByteString requiredTopicId;
 
   /** The topic id of the current attempt. */
+  @SuppressWarnings("NullAway.Init") // Set before its first use.
   ByteString topicId;
 
   protected PartitionCall(
       Format<E, ?, T> format,
       TopicPartition partition,
-      ByteString requiredTopicId,
+      @Nullable ByteString requiredTopicId,
       Deadline deadline) {
     super(format.api().kind() + " for " + partition, format.api().effect(), deadline);
     this.format = format;

@@ -1,5 +1,7 @@
 package io.millrace.client.internal.metadata;
 
+import static java.util.Objects.requireNonNull;
+
 import com.google.protobuf.ByteString;
 import com.google.protobuf.Message;
 import io.millrace.client.errors.UnreachableException;
@@ -37,6 +39,7 @@ import java.util.function.BiFunction;
 import java.util.function.Consumer;
 import java.util.function.Function;
 import java.util.function.Supplier;
+import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -369,7 +372,7 @@ public final class RequestDriver {
     }
     boolean known =
         topic != null && (call.requiredTopicId == null || call.requiredTopicId.equals(topic.id()));
-    int leader = known ? topic.leader(partition.partition()) : TopicView.NO_LEADER;
+    int leader = known ? requireNonNull(topic).leader(partition.partition()) : TopicView.NO_LEADER;
     if (view.broker(leader) == null) {
       String brokers = known ? "" : "; brokers: " + metadata.failures();
       partitionFailed(
@@ -378,8 +381,9 @@ public final class RequestDriver {
               ErrorCode.NOT_READY, "no leader of " + partition + " is known" + brokers));
       return;
     }
-    call.topicId = topic.id();
-    BatchKey key = new BatchKey(call.format, leader, view.broker(leader), call.brokerTimeouts);
+    call.topicId = requireNonNull(topic).id();
+    BatchKey key =
+        new BatchKey(call.format, leader, requireNonNull(view.broker(leader)), call.brokerTimeouts);
     if (!batches.containsKey(key)) {
       batches.put(key, new ArrayList<>());
       connections.execute(() -> sendBatch(key, call.format));
@@ -393,7 +397,7 @@ public final class RequestDriver {
     List<PartitionCall<E, T>> calls = (List<PartitionCall<E, T>>) (List<?>) batches.remove(key);
     List<E> entries = new ArrayList<>();
     long timeout = Long.MAX_VALUE;
-    for (PartitionCall<E, T> call : calls) {
+    for (PartitionCall<E, T> call : requireNonNull(calls)) {
       entries.add(call.entry(call.topicId));
       timeout = Math.min(timeout, attemptMillis(call, LEADER_ATTEMPT_MILLIS));
     }
@@ -443,7 +447,7 @@ public final class RequestDriver {
     private final Map<String, String> networkErrors = new HashMap<>();
 
     /** The error to report unless another broker responds, or null. */
-    private MillraceException authenticationError;
+    private @Nullable MillraceException authenticationError;
 
     AnyBrokerCall(Api<R> api, Deadline deadline, Request request, Function<R, T> converter) {
       super(api.kind().name(), api.effect(), deadline);

@@ -9,6 +9,7 @@ import io.millrace.protocol.message.PartitionInfo;
 import io.millrace.protocol.message.TopicInfo;
 import io.millrace.protocol.message.TopicSettings;
 import java.util.Arrays;
+import org.jspecify.annotations.Nullable;
 
 /** An immutable snapshot of a topic's id and partition leaders. */
 public final class TopicView {
@@ -35,7 +36,7 @@ public final class TopicView {
   }
 
   /** Merges a response with the previous view, which may be null. The higher term's leader wins. */
-  public static TopicView of(TopicInfo info, TopicView known) {
+  public static TopicView of(TopicInfo info, @Nullable TopicView known) {
     int count = info.getPartitionsCount();
     int[] leaders = new int[count];
     long[] terms = new long[count];
@@ -80,7 +81,7 @@ public final class TopicView {
   }
 
   /** Returns the error for a partition that this topic does not have, otherwise null. */
-  public UnknownTopicException partitionError(int partition) {
+  public @Nullable UnknownTopicException partitionError(int partition) {
     if (partition >= 0 && partition < partitions()) {
       return null;
     }

@@ -1,5 +1,7 @@
 package io.millrace.client.internal.network;
 
+import static java.util.Objects.requireNonNull;
+
 import com.google.protobuf.Message;
 import com.ongres.scram.common.exception.ScramException;
 import io.millrace.client.internal.util.FatalErrorHandler;
@@ -34,6 +36,7 @@ import java.util.Map;
 import java.util.Queue;
 import java.util.Set;
 import java.util.concurrent.TimeUnit;
+import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -96,9 +99,9 @@ final class BrokerConnection {
    * failures. Otherwise a wrong password at 127.0.0.1 would be hidden by a refused connection at
    * ::1.
    */
-  private String handshakeFailure;
+  private @Nullable String handshakeFailure;
 
-  private Channel channel;
+  private @Nullable Channel channel;
   private int brokerId;
   private int nextCorrelation = 1;
   private int failures;
@@ -236,7 +239,7 @@ final class BrokerConnection {
     }
   }
 
-  private void logIn(Login login, AuthenticateRequest nextOrNull) {
+  private void logIn(Login login, @Nullable AuthenticateRequest nextOrNull) {
     if (nextOrNull == null) {
       ready();
     } else {
@@ -277,7 +280,7 @@ final class BrokerConnection {
     }
     ByteBuf frame =
         Frames.encode(
-            channel.alloc(),
+            requireNonNull(channel).alloc(),
             request.api.kind(),
             false,
             request.correlation,
@@ -341,7 +344,7 @@ final class BrokerConnection {
 
   private boolean isResponseArrivingSlowly() {
     return isSilent(SLOW_NANOS)
-        && channel.isActive()
+        && requireNonNull(channel).isActive()
         && channel.pipeline().get(FrameDecoder.class).pendingFrameBytes() > 0;
   }
 

@@ -9,6 +9,7 @@ import io.millrace.common.MillraceException;
 import io.millrace.common.Outcome;
 import io.millrace.protocol.message.ErrorInfo;
 import io.millrace.protocol.message.LeaderHint;
+import org.jspecify.annotations.Nullable;
 
 /**
  * An error response from a broker, with its hints for a retry. Applications never see this type.
@@ -30,7 +31,7 @@ public final class BrokerErrorException extends MillraceException {
     return throttleMillis;
   }
 
-  public LeaderHint leaderOrNull() {
+  public @Nullable LeaderHint leaderOrNull() {
     return error.hasLeader() ? error.getLeader() : null;
   }
 
@@ -41,7 +42,7 @@ public final class BrokerErrorException extends MillraceException {
 
   /** Creates the public exception for an error that will not be retried. */
   public static MillraceException toPublic(
-      ErrorCode code, String text, Outcome outcome, Throwable cause) {
+      ErrorCode code, String text, Outcome outcome, @Nullable Throwable cause) {
     return switch (code) {
       case UNAUTHENTICATED -> new AuthenticationException(text, outcome);
       case NOT_AUTHORIZED -> new AuthorizationException(text, outcome);

@@ -3,6 +3,7 @@ package io.millrace.client.internal.network;
 import io.millrace.client.errors.ErrorListener;
 import io.millrace.client.internal.util.Backoff;
 import java.util.List;
+import org.jspecify.annotations.Nullable;
 
 /** The validated settings of a client. {@code ClientConfig.Builder} documents each of them. */
 public record ClientSettings(
@@ -17,5 +18,5 @@ public record ClientSettings(
     int unknownTopicMillis,
     int maxFrameBytes,
     ErrorListener errorListener,
-    ClientTls tlsOrNull,
-    Credentials credentialsOrNull) {}
+    @Nullable ClientTls tlsOrNull,
+    @Nullable Credentials credentialsOrNull) {}

@@ -1,5 +1,7 @@
 package io.millrace.client.internal.network;
 
+import static java.util.Objects.requireNonNull;
+
 import io.netty.buffer.ByteBufAllocator;
 import io.netty.channel.ChannelHandler;
 import io.netty.handler.ssl.NotSslRecordException;
@@ -17,6 +19,7 @@ import java.security.cert.CertificateExpiredException;
 import java.security.cert.CertificateNotYetValidException;
 import javax.net.ssl.SSLException;
 import javax.net.ssl.SSLHandshakeException;
+import org.jspecify.annotations.Nullable;
 
 /** The TLS configuration of a client. The host name is always verified. Immutable. */
 public final class ClientTls {
@@ -28,7 +31,7 @@ public final class ClientTls {
    *
    * @throws IllegalArgumentException if a file is missing or invalid
    */
-  public ClientTls(Path trust, Path certificate, Path key) {
+  public ClientTls(@Nullable Path trust, @Nullable Path certificate, @Nullable Path key) {
     SslContextBuilder builder =
         SslContextBuilder.forClient()
             .sslProvider(SslProvider.JDK)
@@ -38,7 +41,7 @@ public final class ClientTls {
       builder.trustManager(readable(trust));
     }
     if (certificate != null) {
-      builder.keyManager(readable(certificate), readable(key));
+      builder.keyManager(readable(certificate), readable(requireNonNull(key)));
     }
     try {
       context = builder.build();
@@ -62,7 +65,7 @@ public final class ClientTls {
   }
 
   /** Describes a handshake failure that a retry would not fix. Returns null for any other error. */
-  static String describeRejection(Throwable error) {
+  static @Nullable String describeRejection(Throwable error) {
     if (error.getCause() instanceof NotSslRecordException) {
       return "the broker does not use TLS; disable TLS in the client or correct the port";
     }

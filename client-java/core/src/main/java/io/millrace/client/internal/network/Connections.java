@@ -14,6 +14,7 @@ import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.RejectedExecutionException;
 import java.util.concurrent.TimeUnit;
+import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -54,7 +55,7 @@ public final class Connections {
       int expectedBroker,
       Api<R> api,
       Message header,
-      ByteBuf payload,
+      @Nullable ByteBuf payload,
       long timeoutMillis,
       ResponseHandler<R> handler) {
     PendingRequest<R> request =

@@ -3,6 +3,7 @@ package io.millrace.client.internal.network;
 import io.millrace.protocol.message.HelloRequest;
 import io.millrace.protocol.message.HelloResponse;
 import io.millrace.protocol.message.RequestContext;
+import org.jspecify.annotations.Nullable;
 
 /**
  * The HELLO exchange that opens every connection. It checks the protocol version and pins the
@@ -33,7 +34,7 @@ final class Handshake {
   }
 
   /** Returns why the broker cannot be used, or null if it can. */
-  String verify(HelloResponse hello) {
+  @Nullable String verify(HelloResponse hello) {
     if (hello.getMinVersion() > VERSION || hello.getMaxVersion() < VERSION) {
       return "the broker supports protocol versions %s to %s, not %s; use matching releases"
           .formatted(hello.getMinVersion(), hello.getMaxVersion(), VERSION);

@@ -6,6 +6,7 @@ import io.millrace.protocol.auth.Scram;
 import io.millrace.protocol.message.AuthenticateRequest;
 import io.millrace.protocol.message.AuthenticateResponse;
 import java.util.List;
+import org.jspecify.annotations.Nullable;
 
 /**
  * The client's side of one SASL exchange: SCRAM (RFC 5802) with a password, and otherwise EXTERNAL,
@@ -13,10 +14,10 @@ import java.util.List;
  */
 final class Login {
 
-  private final ScramClient scram;
+  private final @Nullable ScramClient scram;
   private boolean proofSent;
 
-  Login(Credentials credentialsOrNull) {
+  Login(@Nullable Credentials credentialsOrNull) {
     scram =
         credentialsOrNull == null
             ? null
@@ -34,7 +35,7 @@ final class Login {
   }
 
   /** Returns the next request, or null if the login is complete. */
-  AuthenticateRequest next(AuthenticateResponse response) throws ScramException {
+  @Nullable AuthenticateRequest next(AuthenticateResponse response) throws ScramException {
     if (scram == null) {
       return null;
     }

@@ -7,6 +7,7 @@ import io.netty.buffer.ByteBuf;
 import io.netty.channel.ChannelFuture;
 import io.netty.util.ReferenceCountUtil;
 import io.netty.util.concurrent.Future;
+import org.jspecify.annotations.Nullable;
 
 /**
  * A request that has not completed yet. It owns the payload until that is written to the channel.
@@ -19,19 +20,19 @@ final class PendingRequest<R extends Message> {
   final long timeoutMillis;
   final int expectedBroker;
   private final ResponseHandler<R> handler;
-  private ByteBuf payload;
+  private @Nullable ByteBuf payload;
 
   int correlation;
 
-  Future<?> timeout;
+  @Nullable Future<?> timeout;
 
   /** Null until the request is written. */
-  ChannelFuture write;
+  @Nullable ChannelFuture write;
 
   PendingRequest(
       Api<R> api,
       Message header,
-      ByteBuf payload,
+      @Nullable ByteBuf payload,
       long timeoutMillis,
       int expectedBroker,
       ResponseHandler<R> handler) {
@@ -43,7 +44,7 @@ final class PendingRequest<R extends Message> {
     this.handler = handler;
   }
 
-  ByteBuf takePayload() {
+  @Nullable ByteBuf takePayload() {
     ByteBuf taken = payload;
     payload = null;
     return taken;

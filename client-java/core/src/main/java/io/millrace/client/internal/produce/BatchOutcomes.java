@@ -1,5 +1,7 @@
 package io.millrace.client.internal.produce;
 
+import static java.util.Objects.requireNonNull;
+
 import io.millrace.client.admin.FsyncPolicy;
 import io.millrace.client.errors.ClientClosedException;
 import io.millrace.client.errors.DeliveryTimeoutException;
@@ -20,6 +22,7 @@ import io.millrace.protocol.message.ProduceResponse;
 import io.millrace.protocol.message.ProduceResult;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Function;
+import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -103,7 +106,7 @@ final class BatchOutcomes {
       ProducerBatch batch,
       ErrorCode code,
       String text,
-      LeaderHint hintOrNull,
+      @Nullable LeaderHint hintOrNull,
       int throttleMillis) {
     if (batch.attempt != attempt || batch.completed) {
       return;
@@ -153,7 +156,7 @@ final class BatchOutcomes {
    * Abandons an attempt to an unresponsive former leader, so that the batch goes to the new one.
    */
   void leaderMoved(ProducerBatch batch, int newLeader) {
-    int oldLeader = batch.attempt.broker;
+    int oldLeader = requireNonNull(batch.attempt).broker;
     batch.queue.state.failed(
         batch,
         true,

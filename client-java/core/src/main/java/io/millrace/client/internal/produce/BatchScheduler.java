@@ -1,5 +1,7 @@
 package io.millrace.client.internal.produce;
 
+import static java.util.Objects.requireNonNull;
+
 import io.millrace.client.internal.ClientContext;
 import io.millrace.client.internal.metadata.MetadataCache;
 import io.millrace.client.internal.metadata.TopicView;
@@ -274,6 +276,8 @@ final class BatchScheduler {
     if (due > now) {
       next = Math.min(next, due);
     }
-    return isThrottled(leader, now) ? Math.min(next, throttledUntil.get(leader)) : next;
+    return isThrottled(leader, now)
+        ? Math.min(next, requireNonNull(throttledUntil.get(leader)))
+        : next;
   }
 }

@@ -11,6 +11,7 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.Consumer;
+import org.jspecify.annotations.Nullable;
 
 /**
  * The unsent batches of one partition. Application threads append to the last batch and the sender
@@ -182,7 +183,7 @@ final class PartitionQueue {
   /**
    * Removes and returns the first batch if it is full or was created by the given time, or null.
    */
-  synchronized ProducerBatch pollDue(long flushNanos) {
+  synchronized @Nullable ProducerBatch pollDue(long flushNanos) {
     ProducerBatch head = batches.peekFirst();
     if (head == null) {
       return null;

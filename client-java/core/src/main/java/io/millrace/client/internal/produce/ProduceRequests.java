@@ -1,5 +1,7 @@
 package io.millrace.client.internal.produce;
 
+import static java.util.Objects.requireNonNull;
+
 import io.millrace.client.internal.ClientContext;
 import io.millrace.client.internal.network.Api;
 import io.millrace.client.internal.network.BrokerAddress;
@@ -95,7 +97,7 @@ final class ProduceRequests {
     for (int i = 0; i < payload.length; i++) {
       ProducerBatch batch = batches.get(i);
       SequenceState state = batch.queue.state;
-      payload[i] = batch.built.duplicate();
+      payload[i] = requireNonNull(batch.built).duplicate();
       request.addBatches(
           ProduceBatch.newBuilder()
               .setTopicId(batch.queue.topicId())

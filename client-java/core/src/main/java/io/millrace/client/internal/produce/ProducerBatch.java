@@ -1,5 +1,7 @@
 package io.millrace.client.internal.produce;
 
+import static java.util.Objects.requireNonNull;
+
 import io.millrace.client.admin.FsyncPolicy;
 import io.millrace.client.internal.util.Ticks;
 import io.millrace.client.producer.ProducerRecord;
@@ -16,6 +18,7 @@ import java.util.BitSet;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.ObjIntConsumer;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Records for one partition that are sent and acknowledged together, with their futures and
@@ -54,14 +57,14 @@ final class ProducerBatch {
   boolean closed;
 
   // Sender thread only.
-  ByteBuffer built;
+  @Nullable ByteBuffer built;
   int sequence;
 
   /** The batch's position in its partition. Unlike the sequence, it never wraps. */
   long index;
 
   /** The in-flight attempt, or null. */
-  ProduceAttempt attempt;
+  @Nullable ProduceAttempt attempt;
 
   /** True once the result has been passed to the callback thread. */
   boolean completed;
@@ -162,14 +165,14 @@ final class ProducerBatch {
       build(SequenceState.NO_PRODUCER_ID, (short) -1, -1);
     }
     try {
-      return BatchReader.records(built.duplicate(), writer.estimatedBytes());
+      return BatchReader.records(requireNonNull(built).duplicate(), writer.estimatedBytes());
     } catch (InvalidBatchException e) {
       throw new IllegalStateException("a buffered batch of " + queue + " is corrupt", e);
     }
   }
 
   int bytes() {
-    return built.remaining();
+    return requireNonNull(built).remaining();
   }
 
   int recordCount() {

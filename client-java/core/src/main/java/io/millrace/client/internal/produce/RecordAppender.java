@@ -26,6 +26,7 @@ import io.millrace.protocol.batch.BatchWriter;
 import java.util.Map;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Validates a record, chooses its partition and copies it into a batch. Thread-safe. It locks only
@@ -253,7 +254,7 @@ final class RecordAppender {
   }
 
   /** Queues deduplicate within a partition, so equal message ids must go to the same one. */
-  private static byte[] routingKey(ProducerRecord<byte[], byte[]> record) {
+  private static byte @Nullable [] routingKey(ProducerRecord<byte[], byte[]> record) {
     if (record.key() != null) {
       return record.key();
     }

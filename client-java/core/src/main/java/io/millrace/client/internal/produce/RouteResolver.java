@@ -1,5 +1,7 @@
 package io.millrace.client.internal.produce;
 
+import static java.util.Objects.requireNonNull;
+
 import io.millrace.client.errors.DeliveryTimeoutException;
 import io.millrace.client.errors.UnknownTopicException;
 import io.millrace.client.internal.ClientContext;
@@ -17,6 +19,7 @@ import java.util.Iterator;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.TimeUnit;
+import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -47,7 +50,7 @@ final class RouteResolver {
   private final List<TopicRoute> unresolved = new ArrayList<>();
 
   /** The metadata used for the last check of all routes. */
-  private ClusterView checkedView;
+  private @Nullable ClusterView checkedView;
 
   /** True if a queue has become active since the last check. */
   private boolean checkActive;
@@ -141,7 +144,7 @@ final class RouteResolver {
         .forEach(late -> outcomes.failWaiting(late, budget, error));
   }
 
-  private void logLongWait(TopicRoute route, long now, MillraceException errorOrNull) {
+  private void logLongWait(TopicRoute route, long now, @Nullable MillraceException errorOrNull) {
     if (!route.waitLogged && route.oldestNanos() < now - LOG_WAIT_NANOS) {
       route.waitLogged = true;
       String reason =
@@ -229,7 +232,7 @@ final class RouteResolver {
       }
       TopicView topic = view.topic(queue.topic());
       if (topic != null && !topic.id().equals(queue.topicId())) {
-        onDeleted(route);
+        onDeleted(requireNonNull(route));
       }
     }
   }

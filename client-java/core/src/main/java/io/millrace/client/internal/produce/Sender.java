@@ -17,6 +17,7 @@ import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.locks.LockSupport;
+import org.jspecify.annotations.Nullable;
 
 /**
  * A producer's background thread. It assigns sequences, compresses batches, groups them by leader
@@ -56,7 +57,7 @@ final class Sender implements Runnable {
   private volatile boolean finished;
 
   /** The current or latest transaction. Null unless the producer is transactional. */
-  private volatile TransactionRef transaction;
+  private volatile @Nullable TransactionRef transaction;
 
   // Sender thread only.
   private final List<FlushTicket> flushes = new ArrayList<>();
@@ -174,7 +175,7 @@ final class Sender implements Runnable {
     return completed;
   }
 
-  TransactionRef transaction() {
+  @Nullable TransactionRef transaction() {
     return transaction;
   }
 

@@ -5,6 +5,7 @@ import io.millrace.protocol.message.TransactionRef;
 import java.util.ArrayDeque;
 import java.util.ArrayList;
 import java.util.List;
+import org.jspecify.annotations.Nullable;
 
 /**
  * The idempotent producer's state machine for one partition (KIP-98). It assigns sequence numbers
@@ -60,7 +61,7 @@ final class SequenceState {
   private long producerId = NO_PRODUCER_ID;
 
   /** The transaction of all batches, which replaces {@link #producerId}, or null. */
-  private TransactionRef transaction;
+  private @Nullable TransactionRef transaction;
 
   private int nextSequence;
   private int inFlight;
@@ -93,7 +94,7 @@ final class SequenceState {
   }
 
   /** Returns the transaction of all batches, or null. */
-  TransactionRef transaction() {
+  @Nullable TransactionRef transaction() {
     return transaction;
   }
 
@@ -118,7 +119,8 @@ final class SequenceState {
    * @param flushNanos a batch created up to this time is sent even if it is not full
    * @param currentProducerId used if this partition has no id yet; may be NO_PRODUCER_ID
    */
-  ProducerBatch next(long nowNanos, long flushNanos, int maxInFlight, long currentProducerId) {
+  @Nullable ProducerBatch next(
+      long nowNanos, long flushNanos, int maxInFlight, long currentProducerId) {
     if (!maySend(nowNanos)) {
       return null;
     }

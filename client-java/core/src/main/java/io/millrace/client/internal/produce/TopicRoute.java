@@ -1,5 +1,8 @@
 package io.millrace.client.internal.produce;
 
+import static java.util.Objects.requireNonNull;
+
+import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.millrace.client.internal.metadata.TopicView;
 import io.millrace.client.internal.util.Ticks;
 import io.millrace.client.producer.ProducerConfig;
@@ -17,6 +20,7 @@ import java.util.concurrent.ThreadLocalRandom;
 import java.util.function.BiConsumer;
 import java.util.function.BooleanSupplier;
 import java.util.function.Consumer;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Maps a topic to its partition queues. Until the topic's metadata arrives, records wait here in
@@ -38,12 +42,15 @@ final class TopicRoute {
       long sinceNanos) {}
 
   private final String topic;
-  private final TransactionRef transaction;
+  private final @Nullable TransactionRef transaction;
   private final BooleanSupplier finished;
   private final Consumer<PartitionQueue> onActive;
+
+  @GuardedBy("this")
   private final ArrayDeque<Waiting> waiting = new ArrayDeque<>();
+
   private volatile boolean retired;
-  private volatile Resolved resolved;
+  private volatile @Nullable Resolved resolved;
   private volatile long suspendedNanos;
 
   private PartitionQueue[] queues = {};
@@ -51,6 +58,8 @@ final class TopicRoute {
   private int queuesMaxRecordBytes;
 
   private volatile int sticky = -1;
+
+  @GuardedBy("this")
   private long waitingBytes;
 
   /** When the brokers were first found to lack the topic. Sender thread only. */
@@ -66,7 +75,7 @@ final class TopicRoute {
    */
   TopicRoute(
       String topic,
-      TransactionRef transaction,
+      @Nullable TransactionRef transaction,
       BooleanSupplier finished,
       Consumer<PartitionQueue> onActive) {
     this.topic = topic;
@@ -85,7 +94,7 @@ final class TopicRoute {
   }
 
   /** Returns null until the topic's metadata has arrived, and while the route is suspended. */
-  Resolved resolved() {
+  @Nullable Resolved resolved() {
     return resolved;
   }
 
@@ -169,7 +178,7 @@ final class TopicRoute {
    */
   private void joinTransaction(int[] sequences) {
     for (int p = 0; p < queues.length; p++) {
-      queues[p].state.join(transaction, p < sequences.length ? sequences[p] : 0);
+      queues[p].state.join(requireNonNull(transaction), p < sequences.length ? sequences[p] : 0);
     }
   }
 

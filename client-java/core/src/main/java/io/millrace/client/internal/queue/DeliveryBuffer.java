@@ -1,5 +1,7 @@
 package io.millrace.client.internal.queue;
 
+import static java.util.Objects.requireNonNull;
+
 import io.millrace.protocol.message.QueuePriority;
 import io.millrace.protocol.queue.PriorityTurns;
 import java.util.ArrayDeque;
@@ -29,7 +31,7 @@ final class DeliveryBuffer {
 
   /** Returns the record to process next. The buffer must not be empty. */
   Delivery peek() {
-    return byPriority.get(turns.peek(byPriority.keySet(), 1).priority()).getFirst();
+    return requireNonNull(byPriority.get(turns.peek(byPriority.keySet(), 1).priority())).getFirst();
   }
 
   /** Like {@link #peek}, and removes the record. */
@@ -43,7 +45,7 @@ final class DeliveryBuffer {
   /** Removes a record. This is fast if it is the first of its priority. */
   void remove(Delivery delivery) {
     Deque<Delivery> deliveries = byPriority.get(delivery.priority);
-    deliveries.remove(delivery);
+    requireNonNull(deliveries).remove(delivery);
     if (deliveries.isEmpty()) {
       byPriority.remove(delivery.priority);
     }

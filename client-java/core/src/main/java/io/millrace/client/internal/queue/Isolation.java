@@ -2,6 +2,7 @@ package io.millrace.client.internal.queue;
 
 import io.millrace.client.internal.util.Ticks;
 import java.util.concurrent.atomic.AtomicReference;
+import org.jspecify.annotations.Nullable;
 
 /**
  * The run of one suspect, which is a record that may be crashing its consumers. The consumer runs
@@ -48,7 +49,7 @@ final class Isolation {
   }
 
   /** Begins an isolation, or returns null if this process has one whose lease has not expired. */
-  static Isolation tryBegin(Delivery suspect, RunningJobs jobs) {
+  static @Nullable Isolation tryBegin(Delivery suspect, RunningJobs jobs) {
     Isolation current = IN_THIS_PROCESS.get();
     Isolation next = new Isolation(suspect, jobs);
     boolean free = current == null || current.hasExpired();

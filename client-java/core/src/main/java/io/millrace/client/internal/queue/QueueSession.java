@@ -1,5 +1,7 @@
 package io.millrace.client.internal.queue;
 
+import static java.util.Objects.requireNonNull;
+
 import io.millrace.client.consumer.ConsumerStats;
 import io.millrace.client.consumer.FailureHeaders;
 import io.millrace.client.consumer.FailureKind;
@@ -40,6 +42,7 @@ import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.locks.Condition;
 import java.util.stream.Stream;
+import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -97,16 +100,19 @@ final class QueueSession {
   private final List<Item> unsent = new ArrayList<>();
 
   // Set when the queue's definition arrives, and replaced if the queue is created again.
-  private Settler settler;
-  private Receiver receiver;
+  private @Nullable Settler settler;
+  private @Nullable Receiver receiver;
+
+  @SuppressWarnings("NullAway.Init") // Set before its first use.
   private QueueSettings settings;
+
   private long leaseNanos;
 
   /** Counts the changes of {@link #leaseNanos}, each of which replaces the timer of the checks. */
   private int leaseVersion;
 
   /** Null unless this consumer holds a suspect. */
-  private Isolation isolation;
+  private @Nullable Isolation isolation;
 
   /** How long an isolation may wait for the running jobs. */
   private long drainNanos = FIRST_DRAIN_NANOS;
@@ -130,8 +136,8 @@ final class QueueSession {
   /** Even a close without a timeout waits until this time for the last settlements. */
   private long minCloseDeadlineNanos;
 
-  private volatile MillraceException lookupError;
-  private volatile MillraceException fatalError;
+  private volatile @Nullable MillraceException lookupError;
+  private volatile @Nullable MillraceException fatalError;
 
   /**
    * @param fillsBatches whether {@link #take} serves a batch handler
@@ -258,7 +264,7 @@ final class QueueSession {
       context.schedule(
           () -> {
             receiveScheduled.set(false);
-            receiver.send();
+            requireNonNull(receiver).send();
           },
           0);
     }
@@ -443,7 +449,7 @@ final class QueueSession {
 
   /** Takes the next step of the isolation for an application thread that asks for records. */
   private void advanceIsolation(List<Delivery> deliveries) {
-    Delivery suspect = isolation.suspect;
+    Delivery suspect = requireNonNull(isolation).suspect;
     if (suspect.settled) {
       return;
     }
@@ -458,7 +464,7 @@ final class QueueSession {
   }
 
   /** Handles the outcome of a settlement, which may be what the isolation is waiting for. */
-  private void updateIsolation(List<Item> items, MillraceException error) {
+  private void updateIsolation(List<Item> items, @Nullable MillraceException error) {
     if (isolation == null) {
       return;
     }
@@ -484,7 +490,7 @@ final class QueueSession {
    * succeeds too.
    */
   private void checkIsolation(long now) {
-    Delivery suspect = isolation.suspect;
+    Delivery suspect = requireNonNull(isolation).suspect;
     if (suspect.hasExpired(now)) {
       endIsolation();
     } else if (isolation.stage == Stage.DRAINING && now - suspect.sinceNanos > drainNanos) {
@@ -495,7 +501,7 @@ final class QueueSession {
   }
 
   private void endIsolation() {
-    isolation.end();
+    requireNonNull(isolation).end();
     isolation = null;
     receiveSoon();
   }
@@ -621,12 +627,12 @@ final class QueueSession {
   }
 
   private void flush() {
-    settler.send(unsent);
+    requireNonNull(settler).send(unsent);
     unsent.clear();
     receiveSoon();
   }
 
-  private void onSettled(List<Item> items, long sentNanos, MillraceException error) {
+  private void onSettled(List<Item> items, long sentNanos, @Nullable MillraceException error) {
     if (!items.isEmpty()) {
       Settlement action = items.get(0).action();
       if (Settler.keepsLease(action)) {
@@ -641,7 +647,7 @@ final class QueueSession {
     onRequestFinished();
   }
 
-  private static void complete(List<Item> items, MillraceException error) {
+  private static void complete(List<Item> items, @Nullable MillraceException error) {
     for (Item item : items) {
       if (error == null) {
         item.result().complete(null);
@@ -704,7 +710,8 @@ final class QueueSession {
     enqueue(delivery, Settler.failure(SettleAction.SETTLE_RETRY, reason, ""));
   }
 
-  private static void onExtended(Delivery delivery, long expiresNanos, MillraceException error) {
+  private static void onExtended(
+      Delivery delivery, long expiresNanos, @Nullable MillraceException error) {
     delivery.extending = false;
     if (error == null) {
       delivery.expiresNanos = expiresNanos;
@@ -731,7 +738,7 @@ final class QueueSession {
 
   // Errors and shutdown
 
-  void warn(String message, Throwable cause) {
+  void warn(String message, @Nullable Throwable cause) {
     log.warn(message, cause);
   }
 
@@ -850,7 +857,7 @@ final class QueueSession {
         () -> {
           long deadline = Math.max(requested, minCloseDeadlineNanos);
           while (settler != null
-              && !(receiver.isIdle() && settler.isIdle())
+              && !(requireNonNull(receiver).isIdle() && settler.isIdle())
               && Ticks.now() < deadline
               && !Thread.currentThread().isInterrupted()) {
             lock.await(requestFinished, deadline);

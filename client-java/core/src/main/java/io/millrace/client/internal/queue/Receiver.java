@@ -41,6 +41,7 @@ import java.util.UUID;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Predicate;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Leases records from the leaders of a queue's partitions. Each request reserves its credit until
@@ -99,7 +100,7 @@ final class Receiver {
     long stickyUntilNanos;
     int failures;
     boolean backingOff;
-    volatile MillraceException error;
+    volatile @Nullable MillraceException error;
 
     Source(Route route) {
       this.route = route;

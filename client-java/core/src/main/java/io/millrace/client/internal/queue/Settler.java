@@ -27,6 +27,7 @@ import java.util.Map;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.stream.LongStream;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Sends settlements to the partition leaders. Records of one lease that get the same action become
@@ -48,7 +49,7 @@ final class Settler {
 
   /** Receives the outcome of items with the same action, on the event loop. */
   interface Listener {
-    void onResult(List<Item> items, long sentNanos, MillraceException errorOrNull);
+    void onResult(List<Item> items, long sentNanos, @Nullable MillraceException errorOrNull);
   }
 
   private record Key(int partition, long lease, Settlement action) {}
@@ -194,7 +195,7 @@ final class Settler {
       }
     }
 
-    private void finish(List<Item> finished, MillraceException error) {
+    private void finish(List<Item> finished, @Nullable MillraceException error) {
       inFlight.decrementAndGet();
       listener.onResult(finished, sentNanos, error);
     }

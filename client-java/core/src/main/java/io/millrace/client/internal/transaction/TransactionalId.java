@@ -1,5 +1,6 @@
 package io.millrace.client.internal.transaction;
 
+import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.millrace.client.internal.ClientContext;
 import io.millrace.client.internal.network.Api;
 import io.millrace.client.internal.util.Deadline;
@@ -42,9 +43,14 @@ final class TransactionalId {
 
   private boolean fenced;
 
-  // Guarded by this, so that a transaction is either committed or aborted by the close.
+  // The lock ensures that a transaction is either committed or aborted by the close.
+  @GuardedBy("this")
   private boolean open;
+
+  @GuardedBy("this")
   private boolean closed;
+
+  @GuardedBy("this")
   private CompletableFuture<TransactionEpochResponse> ending =
       CompletableFuture.completedFuture(null);
 

@@ -1,5 +1,7 @@
 package io.millrace.client.internal.util;
 
+import static java.util.Objects.requireNonNull;
+
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.Executor;
@@ -9,6 +11,7 @@ import java.util.concurrent.ThreadFactory;
 import java.util.concurrent.ThreadPoolExecutor;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
+import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -25,12 +28,12 @@ public final class CallbackExecutor implements Executor {
 
   private final FatalErrorHandler errors;
   private final ThreadPoolExecutor executor;
-  private volatile Thread thread;
-  private volatile Runnable running;
+  private volatile @Nullable Thread thread;
+  private volatile @Nullable Runnable running;
 
   // Used only by warnIfStuck.
-  private Runnable seenRunning;
-  private Runnable reported;
+  private @Nullable Runnable seenRunning;
+  private @Nullable Runnable reported;
 
   public CallbackExecutor(String clientId, FatalErrorHandler errors) {
     this.errors = errors;
@@ -151,7 +154,7 @@ public final class CallbackExecutor implements Executor {
     seenRunning = task;
     reported = stuck || task == reported ? task : null;
     if (stuck) {
-      var where = new IllegalStateException(thread.getName() + " is blocked here");
+      var where = new IllegalStateException(requireNonNull(thread).getName() + " is blocked here");
       where.setStackTrace(thread.getStackTrace());
       LOG.warn(
           "A callback has not returned, and no future of this client completes until it does",

@@ -5,6 +5,7 @@ import io.millrace.common.QueueNames;
 import java.time.Duration;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Argument checks. Each throws an {@link IllegalArgumentException} with the value and the limit.
@@ -68,7 +69,7 @@ public final class Checks {
     try {
       return millis(name, value, min.toMillis(), max.toMillis());
     } catch (IllegalArgumentException e) {
-      throw new InvalidDelayException(e.getMessage());
+      throw new InvalidDelayException(String.valueOf(e.getMessage()));
     }
   }
 
@@ -86,7 +87,7 @@ public final class Checks {
   }
 
   /** Group names follow the rules for topics, because dead-letter topics are named after groups. */
-  public static String groupName(String name) {
+  public static String groupName(@Nullable String name) {
     return name("group name", name);
   }
 
@@ -124,7 +125,7 @@ public final class Checks {
     return name("topic name", name);
   }
 
-  private static String name(String kind, String name) {
+  private static String name(String kind, @Nullable String name) {
     if (name == null || name.isEmpty()) {
       throw new IllegalArgumentException("the " + kind + " is empty");
     }

@@ -11,6 +11,7 @@ import java.util.TreeSet;
 import java.util.function.Consumer;
 import java.util.function.Function;
 import java.util.stream.Collectors;
+import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -149,7 +150,7 @@ public final class ConfigProperties {
     return this;
   }
 
-  private String get(String key) {
+  private @Nullable String get(String key) {
     if (!PropertyKeys.KNOWN.contains(key)) {
       throw new IllegalStateException(key + " is read but is missing from PropertyKeys");
     }

@@ -1,5 +1,6 @@
 package io.millrace.client.internal.util;
 
+import com.google.errorprone.annotations.concurrent.GuardedBy;
 import java.util.Objects;
 import java.util.concurrent.Callable;
 import java.util.concurrent.CancellationException;
@@ -10,6 +11,7 @@ import java.util.concurrent.ExecutorService;
 import java.util.concurrent.RejectedExecutionException;
 import java.util.concurrent.locks.LockSupport;
 import java.util.function.BiConsumer;
+import org.jspecify.annotations.Nullable;
 
 /**
  * One attempt of a group or queue handler at a record or a batch. It lasts until the stage that the
@@ -37,11 +39,17 @@ public final class HandlerCall {
   private final Callable<CompletionStage<?>> handler;
   private final CompletableFuture<Throwable> result = new CompletableFuture<>();
 
-  // Guarded by this.
+  @GuardedBy("this")
   private boolean started;
+
+  @GuardedBy("this")
   private boolean cancelled;
-  private Thread thread;
-  private CompletableFuture<?> stage;
+
+  @GuardedBy("this")
+  private @Nullable Thread thread;
+
+  @GuardedBy("this")
+  private @Nullable CompletableFuture<?> stage;
 
   public HandlerCall(Callable<CompletionStage<?>> handler) {
     this.handler = handler;
@@ -104,7 +112,7 @@ public final class HandlerCall {
   }
 
   /** Returns whether the call was cancelled while the handler ran. */
-  private synchronized boolean leaveThread(CompletableFuture<?> returned) {
+  private synchronized boolean leaveThread(@Nullable CompletableFuture<?> returned) {
     thread = null;
     stage = returned;
     if (cancelled) {

@@ -2,6 +2,7 @@ package io.millrace.client.internal.util;
 
 import java.util.concurrent.Executor;
 import java.util.concurrent.TimeUnit;
+import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 
 /**
@@ -30,7 +31,7 @@ public final class RateLimitedLog {
   }
 
   /** Logs the message, and the stack trace if there is a cause. */
-  public synchronized void warn(String message, Throwable cause) {
+  public synchronized void warn(String message, @Nullable Throwable cause) {
     if (Ticks.now() >= windowEndNanos) {
       windowEndNanos = Ticks.now() + WINDOW_NANOS;
       logged = 0;
@@ -45,7 +46,7 @@ public final class RateLimitedLog {
     writer.execute(() -> write(message + suffix, cause));
   }
 
-  private void write(String message, Throwable cause) {
+  private void write(String message, @Nullable Throwable cause) {
     String text = "Group " + group + ": " + message;
     try {
       log.warn(text, cause);

@@ -5,6 +5,7 @@ import static java.nio.charset.StandardCharsets.UTF_8;
 import io.millrace.common.Header;
 import java.util.List;
 import java.util.function.Predicate;
+import org.jspecify.annotations.Nullable;
 
 /** Reads and writes record headers whose values are UTF-8 text. */
 public final class TextHeaders {
@@ -12,14 +13,14 @@ public final class TextHeaders {
   private TextHeaders() {}
 
   /** Adds a header, unless the value is null. */
-  public static void add(List<Header> headers, String name, Object value) {
+  public static void add(List<Header> headers, String name, @Nullable Object value) {
     if (value != null) {
       headers.add(new Header(name, value.toString().getBytes(UTF_8)));
     }
   }
 
   /** Returns the value of the last header with this name, or null. */
-  public static String text(List<Header> headers, String name) {
+  public static @Nullable String text(List<Header> headers, String name) {
     for (int i = headers.size() - 1; i >= 0; i--) {
       if (headers.get(i).key().equals(name)) {
         byte[] value = headers.get(i).value();
@@ -30,7 +31,7 @@ public final class TextHeaders {
   }
 
   /** Returns a decimal header value, or null if it is missing or malformed. */
-  public static Long number(List<Header> headers, String name) {
+  public static @Nullable Long number(List<Header> headers, String name) {
     String text = text(headers, name);
     try {
       return text == null ? null : Long.valueOf(text);
