@@ -166,7 +166,7 @@ final class RestoredMetadata {
         backup,
         cluster,
         topics,
-        now.elapsed(),
+        now.cluster(),
         caller,
         spec.getReplaceUsers() || isClusterUnused());
   }
@@ -198,8 +198,8 @@ final class RestoredMetadata {
   private long timeShift() {
     CapturedMetadata cut = spec.getBackup();
     long age =
-        sameCluster ? now.elapsed() - cut.getClusterMillis() : now.wall() - cut.getWallMillis();
-    return now.elapsed() - Math.max(0, age) - cut.getClusterMillis();
+        sameCluster ? now.cluster() - cut.getClusterMillis() : now.wall() - cut.getWallMillis();
+    return now.cluster() - Math.max(0, age) - cut.getClusterMillis();
   }
 
   /** Gives a topic a new id and new replicas. They count as started, so none may begin empty. */
@@ -252,7 +252,7 @@ final class RestoredMetadata {
     var image = MetadataImage.newBuilder().setUnknownFields(backup.getUnknownFields());
     Restorer.Import restore = importOf(plan);
     for (TopicImage topic : plan.getTopicsList()) {
-      image.addTopics(topic.toBuilder().setRestoredMillis(now.elapsed()));
+      image.addTopics(topic.toBuilder().setRestoredMillis(now.cluster()));
     }
     for (GroupStateImage original : backup.getGroupsList()) {
       GroupStateImage group = withTopicIds(original, restore.topics());
@@ -280,7 +280,7 @@ final class RestoredMetadata {
   /** Returns a group with only the restored topics, under their new ids. */
   private GroupStateImage withTopicIds(
       GroupStateImage original, Map<ByteString, TopicImage> topics) {
-    var group = original.toBuilder().clearTopics().setTimeMillis(now.elapsed());
+    var group = original.toBuilder().clearTopics().setTimeMillis(now.cluster());
     for (GroupTopicImage topic : original.getTopicsList()) {
       if (topics.containsKey(topic.getTopicId())) {
         group.addTopics(topic.toBuilder().setTopicId(topics.get(topic.getTopicId()).getId()));

@@ -26,7 +26,7 @@ public interface Restorer {
    * What is restored, and where.
    *
    * @param topics the restored topics with their new names and ids, by their ids in the backup
-   * @param nowMillis the cluster's cluster time
+   * @param nowMillis the current cluster time
    * @param caller the user who restores
    * @param withUsers whether the backup's users replace those of the cluster
    */

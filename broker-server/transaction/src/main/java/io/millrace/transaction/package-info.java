@@ -8,7 +8,7 @@
  *
  * <pre>
  * producer            partition leader             coordinator (the metadata leader)
- * batch        -&gt;     holds it, and enlists  -&gt;    logs OPEN: number 812, orders-0
+ * batch        -&gt;     defers it, and enlists  -&gt;    logs OPEN: number 812, orders-0
  *                     logs BEGIN 812         &lt;-
  *              &lt;-     logs the batch; readers stop before it
  * commit       ------------------------------&gt;     logs COMMITTING   &lt;- the commit point

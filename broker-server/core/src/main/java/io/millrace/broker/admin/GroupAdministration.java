@@ -108,7 +108,7 @@ public record GroupAdministration(
             ? OptionalLong.of(request.getExpiry().getEpoch())
             : OptionalLong.empty();
     var fence = new AdminRequest(request.getGroup(), true, request.getForce(), idleEpoch);
-    return whileFenced(fence, epoch -> erase(request, found, epoch)).thenApply(done -> response);
+    return whileFrozen(fence, epoch -> erase(request, found, epoch)).thenApply(done -> response);
   }
 
   /**
@@ -221,7 +221,7 @@ public record GroupAdministration(
     var fence = new AdminRequest(name, false, request.getForce(), OptionalLong.empty());
     return runtime
         .submit(() -> checkedTargets(request))
-        .thenCompose(targets -> whileFenced(fence, epoch -> overwrite(name, targets, epoch)))
+        .thenCompose(targets -> whileFrozen(fence, epoch -> overwrite(name, targets, epoch)))
         .thenApply(done -> BareResponse.getDefaultInstance());
   }
 
@@ -301,7 +301,7 @@ public record GroupAdministration(
   }
 
   /** Runs steps 2 to 5. The work gets the fence epoch. */
-  private CompletableFuture<?> whileFenced(
+  private CompletableFuture<?> whileFrozen(
       AdminRequest request, Function<Long, CompletableFuture<?>> work) {
     return local
         .coordinator()

@@ -283,7 +283,7 @@ public final class BrokerConfig {
       define(
           withDefault("failure.detection.millis", integer(600, 600_000), 800),
           "A broker that is silent for this long loses its leaderships, 600 to 600000. False"
-              + " alarms raise the limit temporarily, up to four times. A refused connection"
+              + " alarms raise the limit temporarily, up to fourfold. A refused connection"
               + " counts at once. Default: 800.");
 
   public static final ConfigKey<Boolean> LEADER_BALANCING_ENABLED =

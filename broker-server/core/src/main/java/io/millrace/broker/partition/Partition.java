@@ -73,8 +73,8 @@ import org.jspecify.annotations.Nullable;
  * 12  a new log start offset, 50               105   offsets below 50 are unreadable
  * </pre>
  *
- * <p>A first reader can skip the parts around that path: {@link #rules}, {@link #holds}, {@link
- * #maintenance}, {@link #extension}, {@link #transactions} and {@link #offsets}.
+ * <p>A first reader can skip the parts around that path: {@link #rules}, {@link #barrierGates},
+ * {@link #maintenance}, {@link #extension}, {@link #transactions} and {@link #offsets}.
  *
  * <p>Raft calls the {@link ReplicaStateMachine} methods on its apply thread. All other methods are
  * thread-safe and do not block unless documented. Callbacks run exactly once, on any thread,

@@ -5,8 +5,7 @@ import io.millrace.broker.config.BrokerConfig;
 /**
  * The configurable replication settings.
  *
- * @param electionTimeoutMillis time without leader contact after which a follower starts an
- *     election. A leader that pauses for nearly this long steps down.
+ * @param electionTimeoutMillis the normal election timeout; see {@code ElectionPolicy}
  * @param checkpointBytes applied log bytes that trigger a checkpoint
  * @param checkpointMillis time after which newly applied entries trigger a checkpoint
  * @param resyncBytesPerSecond I/O limit shared by all repairs on a broker

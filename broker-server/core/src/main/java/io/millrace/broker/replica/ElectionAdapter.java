@@ -15,7 +15,7 @@ record ElectionAdapter(Replica replica, PeerNetwork network)
         new ElectionPolicy.Config(
             replica.name(),
             replica.brokerId(),
-            replica.spec().firstLeader(),
+            replica.spec().preferredLeader(),
             context.settings().electionTimeoutMillis(),
             context.network().detector().silenceMillis());
     var adapter = new ElectionAdapter(replica, context.network());

@@ -27,8 +27,8 @@ final class FollowerFlows implements RaftNodeOptions.FlowControl {
   }
 
   /**
-   * Installs the gate if it is missing. Each term has new replicators. A new one reads nothing
-   * until its first probe has ended.
+   * Installs the {@code GatedReplicator} if it is missing. Each term has new replicators. A new one
+   * reads nothing until its first probe has ended.
    */
   @Override
   public boolean probeEnded(String member) {

@@ -18,7 +18,7 @@ import java.util.List;
  * @param self this replica's peer id
  * @param initialVoters the group's first configuration. Only these replicas may start with an empty
  *     log; all others first copy the leader's log.
- * @param firstLeader the broker that should win the group's first election, or 0 for any
+ * @param preferredLeader the broker that should win the group's first election, or 0 for any
  */
 public record ReplicaSpec(
     String name,
@@ -29,7 +29,7 @@ public record ReplicaSpec(
     LogConfig logConfig,
     PeerId self,
     List<PeerId> initialVoters,
-    int firstLeader) {
+    int preferredLeader) {
 
   public ReplicaSpec {
     initialVoters = List.copyOf(initialVoters);

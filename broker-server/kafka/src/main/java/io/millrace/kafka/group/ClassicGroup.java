@@ -208,7 +208,7 @@ final class ClassicGroup {
     if (isLeader(before)) {
       leader = member.id();
     }
-    // In a mixed group, the new member's proxy member must first take over the partitions.
+    // In a mixed group, the new member's proxy must first take over the partitions.
     if (state != STABLE
         || brokerAssigned
         || !selectProtocol().equals(protocol)

@@ -147,7 +147,7 @@ final class ProtocolMigration {
     }
   }
 
-  /** Returns a member's proxy member, or throws the error if the broker cannot assign for it. */
+  /** Returns a member's proxy, or throws the error if the broker cannot assign for it. */
   private MemberEntry proxyMemberFor(String protocolType, ClassicMember member, Errors error) {
     if (!protocolType.equals(ConsumerProtocol.PROTOCOL_TYPE) || member.protocols().isEmpty()) {
       throw cannotMix(member, error, "It is not a consumer");

@@ -88,7 +88,7 @@ final class ProxyMembers {
     return isProxyMember(nativeId) ? nativeId.substring(ID_PREFIX.length()) : nativeId;
   }
 
-  /** Returns whether a classic member's proxy member is in the committed entry. */
+  /** Returns whether a classic member's proxy is in the committed entry. */
   boolean existsFor(String id) {
     return requireNonNull(environment.entry()).members().containsKey(ID_PREFIX + id);
   }

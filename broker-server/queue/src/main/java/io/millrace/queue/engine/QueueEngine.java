@@ -264,7 +264,7 @@ public final class QueueEngine implements AutoCloseable {
   void advance(Moment time) {
     now = time;
     List<Long> timedOut = new ArrayList<>();
-    while (!deadlines.isEmpty() && deadlines.first().time() <= now.elapsed()) {
+    while (!deadlines.isEmpty() && deadlines.first().time() <= now.cluster()) {
       long offset = deadlines.pollFirst().offset();
       if (requireNonNull(state.delivery(offset)).getPhase() == Phase.LEASED) {
         timedOut.add(offset);
@@ -289,7 +289,7 @@ public final class QueueEngine implements AutoCloseable {
   /** Returns a cluster time before which {@link #advance} has nothing to do. */
   long nextTimer() {
     long deadline = deadlines.isEmpty() ? Long.MAX_VALUE : deadlines.first().time();
-    return canDiscard() ? now.elapsed() : Math.min(deadline, index.nextTimer(now));
+    return canDiscard() ? now.cluster() : Math.min(deadline, index.nextTimer(now));
   }
 
   private Delivery.Builder timeOut(Delivery leased) {
@@ -397,7 +397,7 @@ public final class QueueEngine implements AutoCloseable {
                 .setLease(lease)
                 .setConsumer(consumer)
                 .setLeaseMillis(millis)
-                .setUntilMillis(now.elapsed() + millis));
+                .setUntilMillis(now.cluster() + millis));
     List<AcquiredRange.Builder> ranges = new ArrayList<>();
     AcquiredRange.Builder last = null;
     for (long offset : offsets) {
@@ -469,7 +469,7 @@ public final class QueueEngine implements AutoCloseable {
             leased ->
                 leased.toBuilder()
                     .setLeaseMillis(timeout)
-                    .setUntilMillis(now.elapsed() + timeout)
+                    .setUntilMillis(now.cluster() + timeout)
                     .setIsolated(isolate || leased.getIsolated()));
       }
       default -> throw new IllegalArgumentException("unknown action " + settlement.getAction());
@@ -482,7 +482,7 @@ public final class QueueEngine implements AutoCloseable {
       failingSinceMillis = Long.MAX_VALUE;
     } else if ((action == SettleAction.SETTLE_RETRY && !settlement.hasMillis())
         || action == SettleAction.SETTLE_REJECT) {
-      failingSinceMillis = Math.min(failingSinceMillis, now.elapsed());
+      failingSinceMillis = Math.min(failingSinceMillis, now.cluster());
       lastFailure = prefix(settlement.getReason(), MAX_REASON_CHARS);
     }
   }
@@ -493,7 +493,7 @@ public final class QueueEngine implements AutoCloseable {
       return "%d records, such as offset %d, are suspected of crashing their consumers; each pauses a consumer while it runs alone"
           .formatted(suspects.size(), suspects.first(1).get(0));
     }
-    long failingMillis = now.elapsed() - failingSinceMillis;
+    long failingMillis = now.cluster() - failingSinceMillis;
     if (failingMillis < STALL_MILLIS || state.countUnfinished(0, highWatermark) < 2) {
       return "";
     }
@@ -559,7 +559,7 @@ public final class QueueEngine implements AutoCloseable {
 
   private Delivery.Builder waiting(Delivery previous, long delayMillis) {
     return successor(previous, Phase.WAITING)
-        .setUntilMillis(delayMillis == 0 ? 0 : now.elapsed() + delayMillis);
+        .setUntilMillis(delayMillis == 0 ? 0 : now.cluster() + delayMillis);
   }
 
   private Delivery.Builder fail(Delivery previous, String reason, String stack) {

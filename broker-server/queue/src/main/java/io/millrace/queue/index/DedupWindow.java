@@ -185,7 +185,7 @@ public final class DedupWindow {
 
   private boolean isChecked(QueueRecord record, Moment now) {
     // Log time stands still while it is ahead of the cluster, so no window would end.
-    return record.logTime() - now.elapsed() <= MAX_LOG_TIME_LEAD_MILLIS
+    return record.logTime() - now.cluster() <= MAX_LOG_TIME_LEAD_MILLIS
         && !record.aborted()
         && filter.selectionOf(record).getDedupWindowMillis() > 0
         && !state.isDuplicate(record.offset())

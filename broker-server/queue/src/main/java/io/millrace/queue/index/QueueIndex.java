@@ -199,7 +199,7 @@ public final class QueueIndex implements AutoCloseable {
     long deliverAt = record.deliverAt();
     long delayEnd = record.delayEnd();
     long ttlEnd = record.ttlEnd(queue.getRestoredMillis());
-    if (deliverAt > now.wall() && delayEnd > now.elapsed()) {
+    if (deliverAt > now.wall() && delayEnd > now.cluster()) {
       delayed.add(offset);
       addTimer(newDueTimes, deliverAt, offset);
       addTimer(newDelayEnds, delayEnd, offset);
@@ -208,7 +208,7 @@ public final class QueueIndex implements AutoCloseable {
       ttlEnd = Math.min(ttlEnd, dueSince + queueTtl());
     }
     long expiresAt = record.expiresAt();
-    if (ttlEnd <= now.elapsed() || expiresAt <= now.wall()) {
+    if (ttlEnd <= now.cluster() || expiresAt <= now.wall()) {
       expired.add(offset);
     } else {
       ttlEnds.add(offset, ttlEnd);
@@ -228,9 +228,9 @@ public final class QueueIndex implements AutoCloseable {
 
   /** Fires a bounded number of timers. */
   public void advance(Moment now) {
-    ttlEnds.poll(now.elapsed()).forEach(this::expire);
+    ttlEnds.poll(now.cluster()).forEach(this::expire);
     expiryTimes.poll(now.wall()).forEach(this::expire);
-    delayEnds.poll(now.elapsed()).forEach(offset -> endDelay(offset, now));
+    delayEnds.poll(now.cluster()).forEach(offset -> endDelay(offset, now));
     dueTimes.poll(now.wall()).forEach(offset -> endDelay(offset, now));
   }
 
@@ -245,7 +245,7 @@ public final class QueueIndex implements AutoCloseable {
     if (delayed.remove(offset)) {
       if (queueTtl() > 0) {
         long ownTtlEnd = ttlEnds.remove(offset);
-        ttlEnds.add(offset, Math.min(ownTtlEnd, now.elapsed() + queueTtl()));
+        ttlEnds.add(offset, Math.min(ownTtlEnd, now.cluster() + queueTtl()));
       }
       classify(offset);
     }
@@ -307,7 +307,7 @@ public final class QueueIndex implements AutoCloseable {
 
   /** Returns whether some ready records may have expired without being noticed yet. */
   public boolean hasOverdueExpiries(Moment now) {
-    return ttlEnds.nextTime() <= now.elapsed() || expiryTimes.nextTime() <= now.wall();
+    return ttlEnds.nextTime() <= now.cluster() || expiryTimes.nextTime() <= now.wall();
   }
 
   public ReadyRecords ready() {

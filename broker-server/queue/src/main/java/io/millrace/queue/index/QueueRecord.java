@@ -169,7 +169,7 @@ public record QueueRecord(
         hasDelay()
             ? delayEnd()
             : Math.max(now.toClusterTime(deliverAt()), logTime + deliverAt() - view.timestamp());
-    return Math.max(endOf(0), Math.min(due, now.elapsed()));
+    return Math.max(endOf(0), Math.min(due, now.cluster()));
   }
 
   /** Returns a cluster time by which a duration since the append has certainly passed. */

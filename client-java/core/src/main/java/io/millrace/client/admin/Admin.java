@@ -7,6 +7,7 @@ import java.util.Collection;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.CompletableFuture;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Manages topics and reads offsets and cluster metadata.
@@ -58,7 +59,7 @@ public interface Admin {
    * Deletes a topic with its records, committed offsets and queues, even if those have unfinished
    * records. Dead-letter topics remain.
    */
-  CompletableFuture<Void> deleteTopic(String name);
+  CompletableFuture<@Nullable Void> deleteTopic(String name);
 
   /** Changes a topic's settings and returns the result. Brokers apply it within about a second. */
   CompletableFuture<TopicDescription> alterTopic(String name, TopicChange change);
@@ -100,7 +101,7 @@ public interface Admin {
    * @param below marks all records below this offset
    * @param above further ranges to mark, ascending and disjoint
    */
-  CompletableFuture<Void> markProcessed(
+  CompletableFuture<@Nullable Void> markProcessed(
       String group, TopicPartition partition, long below, List<ProcessedRange> above);
 
   /** Returns the operations on consumer groups. */

@@ -6,6 +6,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Creates, inspects, changes and deletes queues.
@@ -69,13 +70,13 @@ public interface QueueAdmin {
    * Delivers a record that blocks its key or waits for a retry now, with its attempts reset. Fails
    * with the code REJECTED for any other record.
    */
-  CompletableFuture<Void> retry(String queue, int partition, long offset);
+  CompletableFuture<@Nullable Void> retry(String queue, int partition, long offset);
 
   /**
    * Like {@link #retry}, but dead-letters the record, so that its key continues. A dead record that
    * is too large for the dead-letter topic is purged instead.
    */
-  CompletableFuture<Void> skip(String queue, int partition, long offset);
+  CompletableFuture<@Nullable Void> skip(String queue, int partition, long offset);
 
   /**
    * Discards all unfinished records and returns their number. They remain in the topic. After a
@@ -87,7 +88,7 @@ public interface QueueAdmin {
    * Deletes a queue, even if it has unfinished records, and stops its consumers. The topic and the
    * dead-letter topic remain.
    */
-  CompletableFuture<Void> delete(String queue);
+  CompletableFuture<@Nullable Void> delete(String queue);
 
   /**
    * The result of {@link #describe}.

@@ -2,6 +2,7 @@ package io.millrace.client.admin;
 
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Manages users and their ACLs. Changes require ADMIN on the cluster.
@@ -21,25 +22,25 @@ import java.util.concurrent.CompletableFuture;
 public interface SecurityAdmin {
 
   /** Creates a user without ACLs. Fails with the code USER_EXISTS if the name is in use. */
-  CompletableFuture<Void> createUser(String user, String password);
+  CompletableFuture<@Nullable Void> createUser(String user, String password);
 
   /** Creates a user who can log in only with a client certificate of this common name. */
-  CompletableFuture<Void> createUser(String user);
+  CompletableFuture<@Nullable Void> createUser(String user);
 
   /** Replaces a password. Clients with the old one are disconnected. */
-  CompletableFuture<Void> setPassword(String user, String password);
+  CompletableFuture<@Nullable Void> setPassword(String user, String password);
 
   /** Deletes a user and the user's ACLs. */
-  CompletableFuture<Void> deleteUser(String user);
+  CompletableFuture<@Nullable Void> deleteUser(String user);
 
   /** Lists the users by name. A caller who is not a cluster administrator sees only itself. */
   CompletableFuture<List<User>> listUsers();
 
   /** Adds ACLs of one user atomically. */
-  CompletableFuture<Void> grant(Acl... acls);
+  CompletableFuture<@Nullable Void> grant(Acl... acls);
 
   /** Removes ACLs of one user atomically. Fails with the code REJECTED if one does not exist. */
-  CompletableFuture<Void> revoke(Acl... acls);
+  CompletableFuture<@Nullable Void> revoke(Acl... acls);
 
   /** An element of {@link #listUsers}. */
   record User(String name, boolean hasPassword, List<Acl> acls) {}

@@ -4,6 +4,7 @@ import io.millrace.common.TopicPartition;
 import java.time.Duration;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Finds and aborts transactions. An open transaction holds back the readers of its partitions.
@@ -30,7 +31,7 @@ public interface TransactionAdmin {
    * producer stays usable. Fails with the code UNKNOWN_TRANSACTIONAL_ID, or with
    * INVALID_TRANSACTION_STATE if no transaction is open.
    */
-  CompletableFuture<Void> abort(String transactionalId);
+  CompletableFuture<@Nullable Void> abort(String transactionalId);
 
   /** The state of an id's latest transaction. */
   enum State {

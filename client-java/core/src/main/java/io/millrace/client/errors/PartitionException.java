@@ -19,7 +19,7 @@ public abstract class PartitionException extends MillraceException {
   }
 
   /** Returns the partition, or null if the exception was deserialized. */
-  public TopicPartition partition() {
+  public @Nullable TopicPartition partition() {
     return partition;
   }
 }

@@ -1,5 +1,7 @@
 package io.millrace.client.errors;
 
+import org.jspecify.annotations.Nullable;
+
 /**
  * Thrown by a handler for a record that can never be processed. The consumer applies its failure
  * policy without retrying.
@@ -8,11 +10,11 @@ public class PermanentFailureException extends RuntimeException {
 
   private static final long serialVersionUID = 1L;
 
-  public PermanentFailureException(String message) {
+  public PermanentFailureException(@Nullable String message) {
     super(message);
   }
 
-  public PermanentFailureException(String message, Throwable cause) {
+  public PermanentFailureException(@Nullable String message, @Nullable Throwable cause) {
     super(message, cause);
   }
 }

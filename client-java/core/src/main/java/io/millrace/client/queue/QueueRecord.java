@@ -47,28 +47,28 @@ public interface QueueRecord<K, V> {
   int deliveryCount();
 
   /** Marks the record as processed. Once the future succeeds, it is never delivered again. */
-  CompletableFuture<Void> ack();
+  CompletableFuture<@Nullable Void> ack();
 
   /** Fails this attempt. The record returns after the queue's backoff, if it has attempts left. */
-  CompletableFuture<Void> retry();
+  CompletableFuture<@Nullable Void> retry();
 
   /**
    * Like {@link #retry()}, with a specific delay.
    *
    * @throws InvalidDelayException unless the delay is from 0 to 30 days; the record stays unsettled
    */
-  CompletableFuture<Void> retry(Duration delay);
+  CompletableFuture<@Nullable Void> retry(Duration delay);
 
   /** Returns the record to the queue at once, without using up an attempt. */
-  CompletableFuture<Void> release();
+  CompletableFuture<@Nullable Void> release();
 
   /** Dead-letters the record without further attempts, or blocks its key if the queue does so. */
-  CompletableFuture<Void> reject(String reason);
+  CompletableFuture<@Nullable Void> reject(String reason);
 
   /**
    * Makes the lease end after {@code timeout}, counted from now.
    *
    * @throws InvalidDelayException unless the timeout is from 100 ms to 12 hours
    */
-  CompletableFuture<Void> extend(Duration timeout);
+  CompletableFuture<@Nullable Void> extend(Duration timeout);
 }

@@ -83,7 +83,8 @@ public final class Serdes {
    * retry them, because the cause may be an outage. Throw a {@link DeserializationException} to
    * give a record up at once.
    */
-  public static <T> Serde<T> of(Function<T, byte[]> serializer, Deserializer<T> deserializer) {
+  public static <T> Serde<T> of(
+      Function<T, byte @Nullable []> serializer, Deserializer<T> deserializer) {
     Checks.notNull("serializer", serializer);
     Checks.notNull("deserializer", deserializer);
     return new Serde<>() {

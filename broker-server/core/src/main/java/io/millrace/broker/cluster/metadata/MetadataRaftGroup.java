@@ -44,9 +44,7 @@ import org.slf4j.LoggerFactory;
  */
 public final class MetadataRaftGroup implements ReplicaStateMachine {
 
-  /**
-   * Stands for the second state machine's state where a module is identified by its field numbers.
-   */
+  /** Identifies the second state machine among the modules' field numbers. */
   public static final int SECOND_MACHINE_FIELD = 60;
 
   private static final Logger LOG = LoggerFactory.getLogger(MetadataRaftGroup.class);

@@ -23,8 +23,7 @@ public interface SecondStateMachine {
   boolean apply(long index, ByteString entry);
 
   /**
-   * Reports that the log is applied up to this index, whose entry was not for the second state
-   * machine.
+   * Reports that the log is applied up to this index, whose entry was not for this state machine.
    */
   void advance(long index);
 

@@ -45,6 +45,6 @@ public record AppendOptions(
       return Long.MAX_VALUE;
     }
     Moment now = clock.now();
-    return Math.min(now.toClusterTime(retry.createdMillis), now.elapsed() - retry.ageMillis);
+    return Math.min(now.toClusterTime(retry.createdMillis), now.cluster() - retry.ageMillis);
   }
 }

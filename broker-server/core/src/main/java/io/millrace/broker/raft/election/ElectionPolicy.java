@@ -38,6 +38,8 @@ import org.jspecify.annotations.Nullable;
  * </pre>
  *
  * <p>A replica starts in FAST_ELECTION, or in AWAITING_PREFERRED_LEADER if its partition is new.
+ * The state is not stored: {@link #state} derives it. A fast election also ends if the failed
+ * broker returns.
  *
  * <p>The Raft node has a repeating timer. Whenever that fires, the node campaigns if its leader has
  * been silent for {@link #electionTimeoutMillis}. Until then it also rejects the pre-votes of
@@ -55,7 +57,7 @@ public final class ElectionPolicy {
   /** The upper bound of the random delay that is added to each interval of the timer. */
   public static final int NORMAL_JITTER_MILLIS = 300;
 
-  /** A leader without a majority steps down before its followers campaign. */
+  /** With normal timeouts, a leader without a majority steps down before its followers campaign. */
   public static final int STEP_DOWN_PERCENT = 80;
 
   /** Applies while the brokers are up, so it expires only if a single replica is stuck. */

@@ -3,7 +3,7 @@
  *
  * <p>Start with {@link io.millrace.broker.raft.storage.SegmentLogStorage}, which uses the partition
  * log as the Raft log. {@link io.millrace.broker.raft.storage.HardStateStore} keeps the terms and
- * votes of all groups in one file. {@link io.millrace.broker.raft.storage.CheckpointStore} keeps
- * two checkpoints per replica.
+ * votes of all groups in two mirrored files. {@link
+ * io.millrace.broker.raft.storage.CheckpointStore} keeps two checkpoints per replica.
  */
 package io.millrace.broker.raft.storage;
