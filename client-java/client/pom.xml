@@ -69,6 +69,8 @@
                 <exclude>io/netty/handler/codec/serialization/**</exclude>
                 <exclude>io/netty/handler/ipfilter/**</exclude>
                 <exclude>io/netty/handler/pcap/**</exclude>
+                <exclude>io/netty/handler/stream/**</exclude>
+                <exclude>io/netty/handler/timeout/**</exclude>
                 <exclude>io/netty/handler/traffic/**</exclude>
               </excludes>
             </filter>
