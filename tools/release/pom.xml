@@ -44,6 +44,7 @@
         <artifactId>maven-clean-plugin</artifactId>
         <executions>
           <execution>
+            <?m2e ignore?>
             <id>clean-lib</id>
             <phase>prepare-package</phase>
             <goals>
@@ -65,6 +66,7 @@
         <artifactId>maven-dependency-plugin</artifactId>
         <executions>
           <execution>
+            <?m2e ignore?>
             <phase>prepare-package</phase>
             <goals>
               <goal>copy-dependencies</goal>

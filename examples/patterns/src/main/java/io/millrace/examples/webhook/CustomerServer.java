@@ -40,7 +40,8 @@ final class CustomerServer implements AutoCloseable {
     int response = status;
     try {
       String body = new String(exchange.getRequestBody().readAllBytes(), UTF_8);
-      verifier.verify(body, HttpHeaders.of(exchange.getRequestHeaders(), (name, value) -> true));
+      verifier.verify(
+          body, HttpHeaders.of(exchange.getRequestHeaders(), (name, value) -> true).map());
     } catch (WebhookVerificationException e) {
       response = 401;
     }

@@ -242,7 +242,7 @@ class LogCommandTest {
   }
 
   @Test
-  void dumpsATableEntryBehindACorruptSegmentHeader() throws IOException {
+  void dumpsATransactionEntryBehindACorruptSegmentHeader() throws IOException {
     StoredLog.writeMany(log, 200, 1 << 20);
     try (StoredLog stored = StoredLog.open(log, 1 << 20)) {
       stored.append(
