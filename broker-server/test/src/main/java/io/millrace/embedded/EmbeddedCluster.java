@@ -534,7 +534,7 @@ public final class EmbeddedCluster implements AutoCloseable {
   private void onStopped(int id) {
     brokers.remove(id);
     brokers.values().forEach(peer -> peer.faults().setStopped(id, true));
-    ports.hold(id);
+    ports.reserve(id);
   }
 
   /**

@@ -27,7 +27,7 @@ final class StablePorts implements AutoCloseable {
   private record Port(int broker, String setting) {}
 
   private final Map<Port, InetSocketAddress> addresses = new HashMap<>();
-  private final Map<Port, Socket> held = new HashMap<>();
+  private final Map<Port, Socket> reserved = new HashMap<>();
 
   /** Records the ports that a broker has bound. */
   void remember(int id, Broker broker, BrokerConfig config) {
@@ -42,15 +42,15 @@ final class StablePorts implements AutoCloseable {
     }
   }
 
-  /** Holds the ports of a broker that has just stopped. */
-  void hold(int id) {
+  /** Reserves the ports of a broker that has just stopped. */
+  void reserve(int id) {
     addresses.forEach(
         (port, address) -> {
           if (port.broker == id) {
             try {
-              held.put(port, new Socket());
-              held.get(port).setReuseAddress(true);
-              held.get(port).bind(address);
+              reserved.put(port, new Socket());
+              reserved.get(port).setReuseAddress(true);
+              reserved.get(port).bind(address);
             } catch (IOException taken) {
               // The next start reports it, if the port is still in use then.
             }
@@ -66,8 +66,8 @@ final class StablePorts implements AutoCloseable {
         String any = settings.getProperty(port.setting, "");
         settings.setProperty(
             port.setting, any.replaceFirst(":0$", ":" + entry.getValue().getPort()));
-        if (held.containsKey(port)) {
-          held.remove(port).close();
+        if (reserved.containsKey(port)) {
+          reserved.remove(port).close();
         }
       }
     }
@@ -81,7 +81,7 @@ final class StablePorts implements AutoCloseable {
 
   @Override
   public void close() throws IOException {
-    for (Socket socket : held.values()) {
+    for (Socket socket : reserved.values()) {
       socket.close();
     }
   }

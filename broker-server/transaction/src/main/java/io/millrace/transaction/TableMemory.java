@@ -45,7 +45,8 @@ final class TableMemory {
   }
 
   /**
-   * Holds bytes for a proposal until the result is run, or throws {@link LimitExceededException}.
+   * Reserves bytes for a proposal until the result is run, or throws {@link
+   * LimitExceededException}.
    */
   Runnable reserve(String owner, long bytes) {
     Quota.Charge reserved = transactions.open(account(owner));

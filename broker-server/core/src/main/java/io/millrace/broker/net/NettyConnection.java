@@ -248,7 +248,7 @@ final class NettyConnection implements Connection {
     account = new Account("broker " + brokerId, true); // No per-user share limits replication.
     peerBrokerId = brokerId;
     role = Role.PEER;
-    writer.hold();
+    writer.suspend();
     pause(MOVING);
     // Defer the move until the current read ends, because the decoder may still hold bytes.
     channel.eventLoop().execute(this::moveToPeerLoop);

@@ -45,7 +45,7 @@ final class ResponseWriter {
   private final AtomicBoolean scheduled = new AtomicBoolean();
   private final AtomicLong pendingBytes = new AtomicLong();
   private final StallDetector stallDetector = new StallDetector();
-  private boolean held;
+  private boolean suspended;
 
   ResponseWriter(NettyConnection connection, Channel channel, ServerContext shared) {
     this.channel = channel;
@@ -77,12 +77,12 @@ final class ResponseWriter {
   }
 
   /** Suspends writing until {@link #resume}. */
-  void hold() {
-    held = true;
+  void suspend() {
+    suspended = true;
   }
 
   void resume() {
-    held = false;
+    suspended = false;
     schedule();
   }
 
@@ -107,7 +107,7 @@ final class ResponseWriter {
       return;
     }
     scheduled.set(false);
-    if (held && channel.isOpen()) {
+    if (suspended && channel.isOpen()) {
       return;
     }
     if (!channel.isActive()) {

@@ -25,7 +25,7 @@ import org.jspecify.annotations.Nullable;
  * The initiator's side of the peer handshake: PEER_HELLO exchanges identities and nonces, and
  * PEER_PROOF exchanges proofs of the cluster secret.
  *
- * <p>Runs on the connection's event loop. Each check returns an error message, or null on success.
+ * <p>Runs on the connection's event loop. Each check returns a {@link Status}.
  */
 final class OutgoingHandshake {
 

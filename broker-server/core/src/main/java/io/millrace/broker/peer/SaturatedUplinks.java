@@ -48,8 +48,10 @@ final class SaturatedUplinks {
    */
   static final long HAND_OVER_AFTER_MILLIS = 5000;
 
-  static final long MIN_HOLD_MILLIS = 60_000;
-  static final long MAX_HOLD_MILLIS = 16 * MIN_HOLD_MILLIS;
+  /** For how long the report outlasts the queues, unless there was a relapse. */
+  static final long MIN_REPORT_MILLIS = 60_000;
+
+  static final long MAX_REPORT_MILLIS = 16 * MIN_REPORT_MILLIS;
 
   private final int self;
   private final LongSupplier nowMillis;
@@ -58,12 +60,13 @@ final class SaturatedUplinks {
   /** For how long a queue has been standing on the connection to each peer. */
   private final Map<Integer, Long> queuedMillis = new HashMap<>();
 
-  private long holdMillis = MIN_HOLD_MILLIS;
+  private long reportMillis = MIN_REPORT_MILLIS;
   private long saturatedUntilMillis = Long.MIN_VALUE;
 
   /**
-   * Whether partitions were handed over during the last hold. Only then is the next hold longer.
-   * Otherwise, a periodic bulk load would soon make all brokers count as saturated all the time.
+   * Whether partitions were handed over during the last report. Only then does the next one last
+   * longer. Otherwise, a periodic bulk load would soon make all brokers count as saturated all the
+   * time.
    */
   private boolean handedOver;
 
@@ -99,11 +102,11 @@ final class SaturatedUplinks {
     if (severalQueuesHaveStood(REPORT_AFTER_MILLIS)) {
       long now = nowMillis.getAsLong();
       if (now >= saturatedUntilMillis) {
-        boolean relapsed = handedOver && now < saturatedUntilMillis + MAX_HOLD_MILLIS;
-        holdMillis = relapsed ? Math.min(2 * holdMillis, MAX_HOLD_MILLIS) : MIN_HOLD_MILLIS;
+        boolean relapsed = handedOver && now < saturatedUntilMillis + MAX_REPORT_MILLIS;
+        reportMillis = relapsed ? Math.min(2 * reportMillis, MAX_REPORT_MILLIS) : MIN_REPORT_MILLIS;
         handedOver = false;
       }
-      saturatedUntilMillis = now + holdMillis;
+      saturatedUntilMillis = now + reportMillis;
     }
   }
 

@@ -19,7 +19,7 @@ class SaturatedUplinksTest {
   }
 
   /** Saturates the uplink briefly, and returns for how many minutes it then counts as saturated. */
-  private int minutesHeld(boolean handsOver) {
+  private int minutesReported(boolean handsOver) {
     queuesHaveStood(5000);
     if (handsOver) {
       saturated.handedOver();
@@ -56,16 +56,16 @@ class SaturatedUplinksTest {
   }
 
   @Test
-  void holdDoublesWithEachRelapseAndIsForgottenAfterACalmPeriod() {
-    assertThat(Stream.generate(() -> minutesHeld(true)).limit(6))
+  void reportDoublesWithEachRelapseAndIsForgottenAfterACalmPeriod() {
+    assertThat(Stream.generate(() -> minutesReported(true)).limit(6))
         .containsExactly(1, 2, 4, 8, 16, 16);
 
     now += 16 * MINUTE;
-    assertThat(minutesHeld(true)).isOne();
+    assertThat(minutesReported(true)).isOne();
   }
 
   @Test
-  void burstsWithoutAHandOverDoNotLengthenTheHold() {
-    assertThat(Stream.generate(() -> minutesHeld(false)).limit(3)).containsExactly(1, 1, 1);
+  void burstsWithoutAHandOverDoNotLengthenTheReport() {
+    assertThat(Stream.generate(() -> minutesReported(false)).limit(3)).containsExactly(1, 1, 1);
   }
 }

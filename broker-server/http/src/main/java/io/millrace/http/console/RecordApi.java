@@ -103,12 +103,12 @@ final class RecordApi {
       @Nullable Preview value,
       List<Field> headers,
       int headerCount,
-      @Nullable Failure failure) {}
+      @Nullable Origin failure) {}
 
   record Field(@Nullable Preview name, @Nullable Preview value) {}
 
   /** The origin of a dead letter. */
-  record Failure(
+  record Origin(
       String topic,
       int partition,
       long offset,
@@ -451,12 +451,12 @@ final class RecordApi {
   }
 
   /** Returns null unless the record is a dead letter. */
-  private static @Nullable Failure failure(RecordCursor record) {
+  private static @Nullable Origin failure(RecordCursor record) {
     Preview topic = preview(record.header(FailureHeaderNames.ORIGIN_TOPIC));
     if (topic == null) {
       return null;
     }
-    return new Failure(
+    return new Origin(
         topic.text(),
         (int) number(record, FailureHeaderNames.ORIGIN_PARTITION, -1),
         number(record, FailureHeaderNames.ORIGIN_OFFSET, -1),

@@ -26,7 +26,7 @@ import java.util.stream.Stream;
 public final class ReadyRecords {
 
   /** The number of redeliveries that earn one first delivery. */
-  private static final int PATIENCE = 16;
+  private static final int REDELIVERIES_PER_FIRST_DELIVERY = 16;
 
   private static final class Level {
     /** The unfinished records with this priority. Normal priority is implicit. */
@@ -77,7 +77,7 @@ public final class ReadyRecords {
     }
     List<Long> fresh =
         level.fresh.first(maxFresh).stream().filter(offset -> offset < endOffset).toList();
-    int earned = (int) Math.min(fresh.size(), level.overtaken / PATIENCE);
+    int earned = (int) Math.min(fresh.size(), level.overtaken / REDELIVERIES_PER_FIRST_DELIVERY);
     return Stream.of(
             fresh.subList(0, earned),
             level.redeliveries.stream().limit(maxCount).toList(),
@@ -91,7 +91,7 @@ public final class ReadyRecords {
   void take(long offset) {
     Level level = levelOf(offset);
     if (level.fresh.remove(offset)) {
-      level.overtaken = Math.max(0, level.overtaken - PATIENCE);
+      level.overtaken = Math.max(0, level.overtaken - REDELIVERIES_PER_FIRST_DELIVERY);
     } else if (level.redeliveries.remove(offset)) {
       level.overtaken = level.fresh.isEmpty() ? 0 : level.overtaken + 1;
     }

@@ -45,7 +45,7 @@ import org.junit.jupiter.params.provider.ValueSource;
 /** Apache Kafka's Java producer and consumer against three brokers. */
 class KafkaClientsIT {
 
-  private static final Duration PATIENCE = Duration.ofSeconds(90);
+  private static final Duration POLL_TIMEOUT = Duration.ofSeconds(90);
   private static final Duration POLL = Duration.ofMillis(100);
   private static final List<Header> HEADERS =
       List.of(new Header("h", bytes("1")), new Header("h", null), new Header("é", bytes("")));
@@ -163,7 +163,7 @@ class KafkaClientsIT {
       admin.deleteRecords(Map.of(partition, RecordsToDelete.beforeOffset(2))).all().get();
       assertThat(consumer.beginningOffsets(List.of(partition))).containsEntry(partition, 2L);
       consumer.seek(partition, 1);
-      assertThatThrownBy(() -> consumer.poll(PATIENCE))
+      assertThatThrownBy(() -> consumer.poll(POLL_TIMEOUT))
           .isInstanceOf(OffsetOutOfRangeException.class);
     }
   }
@@ -227,7 +227,7 @@ class KafkaClientsIT {
     try (var reader = client.reader(ReaderConfig.builder().build())) {
       reader.seek(reader.assignAll(topic).get(0), 0);
       while (contents.size() < count) {
-        var records = reader.poll(PATIENCE);
+        var records = reader.poll(POLL_TIMEOUT);
         assertThat(records).isNotEmpty();
         records.forEach(
             r ->

@@ -26,7 +26,7 @@ import java.util.function.Predicate;
 import java.util.stream.IntStream;
 
 /**
- * Makes a consistent cut of the cluster: it has all brokers hold their new entries, and only then
+ * Makes a consistent cut of the cluster: it has all brokers pause their proposals, and only then
  * lets any of them capture its state. {@code LocalCut} in the broker explains why that suffices.
  * Not thread-safe.
  */
@@ -81,7 +81,7 @@ final class ClusterCut {
         String.join("; ", problems), partial ? "" : ", or add --partial to save what is available");
   }
 
-  /** Returns the longest time for which a broker has held its new entries. */
+  /** Returns the longest time for which a broker has paused its proposals. */
   long longestPauseMillis() {
     return longestPauseMillis;
   }

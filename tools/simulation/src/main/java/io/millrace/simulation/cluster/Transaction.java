@@ -18,7 +18,7 @@ final class Transaction {
     this.run = run;
   }
 
-  /** Returns the stand-in for a batch outside a transaction, which may be read at any time. */
+  /** Returns the implicit transaction of a plain batch, which may be read at any time. */
   static Transaction implicit(Run run) {
     var transaction = new Transaction(run);
     transaction.requestCommit();

@@ -33,7 +33,7 @@ public final class LeaderBalancer implements LeaderDirectory.Listener, AutoClose
   static final long TICK_MILLIS = 500;
 
   /** Pause after a leader change that the balancer did not cause. */
-  static final long QUIET_MILLIS = 5000;
+  static final long CHANGE_PAUSE_MILLIS = 5000;
 
   static final long MOVE_TIMEOUT_MILLIS = 10_000;
 
@@ -143,7 +143,7 @@ public final class LeaderBalancer implements LeaderDirectory.Listener, AutoClose
     if (moving != null && now - movingSince >= MOVE_TIMEOUT_MILLIS) {
       abandonTransfer(moving, "no new leader was announced within " + MOVE_TIMEOUT_MILLIS + " ms");
     }
-    if (moving != null || now - lastChange < QUIET_MILLIS) {
+    if (moving != null || now - lastChange < CHANGE_PAUSE_MILLIS) {
       return null;
     }
     pausedUntil.values().removeIf(until -> until <= now);

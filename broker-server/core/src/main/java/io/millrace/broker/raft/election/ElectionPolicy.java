@@ -22,7 +22,10 @@ import org.jspecify.annotations.Nullable;
  * CockroachDB:
  *
  * <pre>
- *                         all entries are applied
+ *       AWAITING_PREFERRED_LEADER (10 s)  ---&gt;  FAST_ELECTION or NORMAL_ELECTION, on a timeout,
+ *            |                                    or if the preferred leader's broker fails
+ *            | another replica wins
+ *            v            all entries are applied
  *   +---&gt;  FOLLOWING (10 s)  ----------------&gt;  QUIESCENT (14 s)
  *   |        |        |      &lt;----------------  (has the same two exits)
  *   |        |        |         a new entry

@@ -229,11 +229,11 @@ public final class SendBudget {
   }
 
   /** What one sender has in flight, and since when it has been waiting for a response. */
-  private record Holding(int bytes, long sinceMillis) {}
+  private record InFlight(int bytes, long sinceMillis) {}
 
   /** Grows with each response, like TCP's window in slow start, and shrinks when a period ends. */
   private final class CatchUpShare extends Share {
-    private final Map<Sender, Holding> holdings = new HashMap<>();
+    private final Map<Sender, InFlight> inFlight = new HashMap<>();
     private long period;
     private long releasedInPeriod;
     private long releasedInPreviousPeriod;
@@ -255,23 +255,23 @@ public final class SendBudget {
      * The others then go on with one request at a time.
      */
     private boolean isHeldUpFor(Sender sender) {
-      return holdings.size() == 1
-          && !holdings.containsKey(sender)
-          && scheduler.nowMillis() - holdings.values().iterator().next().sinceMillis > STUCK_MILLIS;
+      return inFlight.size() == 1
+          && !inFlight.containsKey(sender)
+          && scheduler.nowMillis() - inFlight.values().iterator().next().sinceMillis > STUCK_MILLIS;
     }
 
     @Override
     void charge(Sender sender, int bytes) {
-      Holding held = holdings.getOrDefault(sender, new Holding(0, scheduler.nowMillis()));
-      holdings.put(sender, new Holding(held.bytes + bytes, held.sinceMillis));
+      InFlight before = inFlight.getOrDefault(sender, new InFlight(0, scheduler.nowMillis()));
+      inFlight.put(sender, new InFlight(before.bytes + bytes, before.sinceMillis));
       super.charge(sender, bytes);
     }
 
     @Override
     void release(Sender sender, int bytes) {
-      int rest = requireNonNull(holdings.remove(sender)).bytes - bytes;
+      int rest = requireNonNull(inFlight.remove(sender)).bytes - bytes;
       if (rest > 0) {
-        holdings.put(sender, new Holding(rest, scheduler.nowMillis()));
+        inFlight.put(sender, new InFlight(rest, scheduler.nowMillis()));
       }
       advancePeriod();
       releasedInPeriod += bytes;

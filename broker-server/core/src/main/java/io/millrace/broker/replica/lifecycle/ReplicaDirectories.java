@@ -27,9 +27,9 @@ import org.slf4j.LoggerFactory;
  * Creates, identifies and deletes the directories of this broker's replicas.
  *
  * <pre>
- * topics/UUID-PARTITION/            a replica
- * topics/aside-UUID-PARTITION.N/    quarantined
- * topics/gone-UUID-PARTITION.GENERATION_KEY/   being deleted
+ * topics/UUID-PARTITION/                   a replica
+ * topics/aside-UUID-PARTITION.N/           quarantined
+ * topics/gone-UUID-PARTITION.GENERATION/   being deleted
  * </pre>
  *
  * <p>{@code replica.id} is written last and marks a directory as complete. Every change is durable

@@ -74,8 +74,8 @@ class LeaderBalancerTest {
     return cluster.node(1).group.state().topic(ORDERS);
   }
 
-  private void quiet() {
-    cluster.scheduler.advance(LeaderBalancer.QUIET_MILLIS + 2 * LeaderBalancer.TICK_MILLIS);
+  private void waitOutPause() {
+    cluster.scheduler.advance(LeaderBalancer.CHANGE_PAUSE_MILLIS + 2 * LeaderBalancer.TICK_MILLIS);
   }
 
   /** The leader hands over and the new one announces itself. */
@@ -88,16 +88,16 @@ class LeaderBalancerTest {
 
   @Test
   void movesOneLeaderAtATimeUntilEven() {
-    quiet();
+    waitOutPause();
     assertThat(moves).hasSize(1);
-    quiet();
+    waitOutPause();
     assertThat(moves).hasSize(1);
     for (int i = 0; i < 4; i++) {
       finish(i);
       cluster.scheduler.advance(2 * LeaderBalancer.TICK_MILLIS);
     }
     assertThat(moves).hasSize(4);
-    quiet();
+    waitOutPause();
     assertThat(moves).hasSize(4);
     assertThat(cluster.node(1).group.state().raftGroupIds())
         .map(id -> cluster.node(1).leaders.leader(id.topicId(), id.partition()).broker())
@@ -111,9 +111,9 @@ class LeaderBalancerTest {
 
   @Test
   void pausesAfterAnUnrelatedElection() {
-    cluster.scheduler.advance(LeaderBalancer.QUIET_MILLIS - 100);
+    cluster.scheduler.advance(LeaderBalancer.CHANGE_PAUSE_MILLIS - 100);
     cluster.lead(topic(), 3, 2, ++term);
-    cluster.scheduler.advance(LeaderBalancer.QUIET_MILLIS - 100);
+    cluster.scheduler.advance(LeaderBalancer.CHANGE_PAUSE_MILLIS - 100);
     assertThat(moves).isEmpty();
     cluster.scheduler.advance(1000);
     assertThat(moves).hasSize(1);
@@ -122,10 +122,10 @@ class LeaderBalancerTest {
   @Test
   void doesNothingWhileAnotherBrokerBalances() {
     active = false;
-    quiet();
+    waitOutPause();
     assertThat(moves).isEmpty();
     active = true;
-    cluster.scheduler.advance(LeaderBalancer.QUIET_MILLIS - 100);
+    cluster.scheduler.advance(LeaderBalancer.CHANGE_PAUSE_MILLIS - 100);
     assertThat(moves).isEmpty();
     cluster.scheduler.advance(1000);
     assertThat(moves).hasSize(1);
@@ -134,24 +134,24 @@ class LeaderBalancerTest {
   @Test
   void doesNothingWhileABrokerIsDown() {
     cluster.unreachable.add(3);
-    quiet();
+    waitOutPause();
     assertThat(moves).isEmpty();
   }
 
   @Test
   void givesNothingToABrokerWithASlowUplink() {
     slowUplinks.addAll(List.of(2, 3));
-    quiet();
+    waitOutPause();
     assertThat(moves).isEmpty();
 
     slowUplinks.clear();
-    quiet();
+    waitOutPause();
     assertThat(moves).hasSize(1);
   }
 
   @Test
   void skipsAPartitionAfterARejectedTransfer() {
-    quiet();
+    waitOutPause();
     replies.get(0).complete(Failure.rejected("broker 2 is 40 entries behind"));
     cluster.scheduler.advance(2 * LeaderBalancer.TICK_MILLIS);
     assertThat(moves).hasSize(2);
@@ -164,7 +164,7 @@ class LeaderBalancerTest {
 
   @Test
   void abandonsATransferAfterTheTimeout() {
-    quiet();
+    waitOutPause();
     replies.get(0).complete(Status.OK);
     cluster.scheduler.advance(LeaderBalancer.MOVE_TIMEOUT_MILLIS + LeaderBalancer.TICK_MILLIS);
     assertThat(moves).hasSize(2);
@@ -175,7 +175,7 @@ class LeaderBalancerTest {
   @Test
   void nothingMovesAfterClose() {
     driver.close();
-    quiet();
+    waitOutPause();
     assertThat(moves).isEmpty();
   }
 }

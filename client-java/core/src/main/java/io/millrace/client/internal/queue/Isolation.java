@@ -16,8 +16,8 @@ import org.jspecify.annotations.Nullable;
  * </pre>
  *
  * <p>The isolation lasts until the leader has confirmed the record's settlement. If it ended
- * sooner, the next job could crash the process before the ack arrives, and a good record would be
- * blamed.
+ * sooner, the next job could crash the process before the ack arrives, and the crash would count
+ * against a good record.
  *
  * <p>Guarded by the session's lock.
  */

@@ -21,9 +21,9 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * A producer's hold on its transactional id: the current epoch, and the coordinator requests that
- * change it. An epoch is used for at most one transaction, so a late request of one transaction can
- * never affect the next.
+ * A producer's transactional id, with its current epoch and the coordinator requests that change
+ * it. An epoch is used for at most one transaction, so a late request of one transaction can never
+ * affect the next.
  *
  * <p>Used by the thread that runs a transaction. Any thread may call {@link #close}.
  */

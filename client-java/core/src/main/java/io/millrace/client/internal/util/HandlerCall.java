@@ -34,7 +34,7 @@ public final class HandlerCall {
   private static final Backoff REJECTION_BACKOFF = new Backoff(1, 100);
 
   /** A pool with one thread per call rejects a task briefly while its thread becomes idle. */
-  private static final int QUIET_REJECTIONS = 10;
+  private static final int REJECTIONS_BEFORE_WARNING = 10;
 
   private final Callable<CompletionStage<?>> handler;
   private final CompletableFuture<Throwable> result = new CompletableFuture<>();
@@ -77,7 +77,7 @@ public final class HandlerCall {
           throw new RejectedExecutionException(
               "the handler's executor has been shut down; close the subscription first", e);
         }
-        if (rejections >= QUIET_REJECTIONS) {
+        if (rejections >= REJECTIONS_BEFORE_WARNING) {
           warn.accept("the executor rejects the handler; will retry", e);
         }
         LockSupport.parkNanos(REJECTION_BACKOFF.nanos(rejections));

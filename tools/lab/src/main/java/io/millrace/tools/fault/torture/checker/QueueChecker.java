@@ -188,12 +188,12 @@ public final class QueueChecker {
           "%s was dead-lettered after %d attempts",
           id,
           attempts);
-      checkNotBlamedForAnother(id, attempts);
+      checkLastAttemptNotEndedByAnotherJob(id, attempts);
     }
   }
 
   /** Checks that a dead letter's last attempt did not end in a crash that another job caused. */
-  private void checkNotBlamedForAnother(RecordId id, int attempts) {
+  private void checkLastAttemptNotEndedByAnotherJob(RecordId id, int attempts) {
     List<Lease> all = leases.getOrDefault(id, List.of());
     Lease last = all.isEmpty() ? null : all.get(all.size() - 1);
     if (last != null && last.killedAttempt == attempts) {
