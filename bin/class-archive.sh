@@ -1,7 +1,7 @@
 # Finds or creates the class-data archive, which shortens the JVM's start: see
 # docs/inside/startup.md. This is not a command. bin/millrace sources it, which saves a process.
 #
-# Reads the command's arguments, MILLRACE_CDS, $java, $runtime, $common, $lib, $jar and $classpath.
+# Reads MILLRACE_CDS, $words, $java, $runtime, $common, $lib, $jar and $classpath.
 # If there is an archive, sets $sharing to the JVM option that uses it.
 #
 # shellcheck shell=sh disable=SC2034,SC2086,SC2154
@@ -21,9 +21,9 @@ create_archive() (
 key=$(echo "$runtime $classpath" | cksum)
 archive=$lib/classes-${key%% *}.jsa
 if [ ! -f "$archive" ] || [ "$lib/$jar" -nt "$archive" ] || [ "$lib/$jar" -ot "$archive" ]; then
-  case "${MILLRACE_CDS:-} $* " in
+  case "${MILLRACE_CDS:-background} $words" in
     'wait '*) create_archive </dev/null >/dev/null 2>&1 & wait ;; # With &, it survives Ctrl-C.
-    'off '* | *' broker start '* | *' bench '*) ;;
+    'off '* | 'background broker start ' | 'background bench '*) ;;
     *) (exec </dev/null >/dev/null 2>&1; create_archive nice -n 19 &) ;;
   esac
 fi

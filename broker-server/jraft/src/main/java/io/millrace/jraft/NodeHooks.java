@@ -46,8 +46,11 @@ public final class NodeHooks {
     try {
       node.apply(task);
       return true;
+    } catch (IllegalStateException shuttingDown) {
+      return true; // JRaft has already failed the task's callback.
     } catch (NullPointerException e) {
-      if (node.getNodeState().isActive()) {
+      State state = node.getNodeState();
+      if (state != State.STATE_SHUTTING && state != State.STATE_SHUTDOWN) {
         throw e;
       }
       return false;

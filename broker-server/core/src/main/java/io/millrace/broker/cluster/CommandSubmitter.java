@@ -9,7 +9,6 @@ import io.millrace.broker.cluster.metadata.MetadataRaftGroup;
 import io.millrace.broker.cluster.metadata.ProposalOutcome;
 import io.millrace.broker.cluster.metadata.state.MetadataResults;
 import io.millrace.broker.common.FatalErrorHandler;
-import io.millrace.broker.common.RejectedException;
 import io.millrace.broker.common.Scheduler;
 import io.millrace.broker.common.Status;
 import io.millrace.broker.raft.ProposalFailure;
@@ -156,7 +155,8 @@ final class CommandSubmitter {
   }
 
   private void scheduleUnlessDone(CompletableFuture<?> future, long delayMillis, Runnable task) {
-    future.thenRun(scheduler.schedule(delayMillis, task)::cancel);
+    var timer = scheduler.schedule(delayMillis, task);
+    future.whenComplete((result, failure) -> timer.cancel());
   }
 
   private MetadataResult notLeader() {
@@ -174,6 +174,7 @@ final class CommandSubmitter {
   private final class Submission {
     final CompletableFuture<MetadataResult> future = new CompletableFuture<>();
     private final MetadataCommand command;
+    private final byte[] encoded;
     private final long leaderWaitMillis;
     private final long startMillis = scheduler.nowMillis();
     private final long deadline;
@@ -181,6 +182,7 @@ final class CommandSubmitter {
 
     Submission(MetadataCommand command, long timeoutMillis, long leaderWaitMillis) {
       this.command = command;
+      this.encoded = command.toByteArray();
       this.leaderWaitMillis = leaderWaitMillis;
       this.deadline = startMillis + timeoutMillis;
     }
@@ -198,14 +200,15 @@ final class CommandSubmitter {
 
     LeaderCaller.Request<MetadataCommandResponse> request() {
       if (future.isDone()) {
-        throw new RejectedException("the caller has given up"); // Ends the retries.
+        // Ends the retries, because the caller repeats only a command that was certainly not done.
+        throw new MillraceException(ErrorCode.INTERRUPTED, "the submitter has given up");
       }
       long remainingMillis = Math.max(1, deadline - scheduler.nowMillis());
       var context = RequestContext.newBuilder().setDeadlineMillis(remainingMillis);
       return new LeaderCaller.Request<>(
           ApiKind.METADATA_COMMAND,
           MetadataCommandHeader.newBuilder().setContext(context).build(),
-          ByteBuffer.wrap(command.toByteArray()),
+          ByteBuffer.wrap(encoded),
           () -> attemptLocally(remainingMillis).thenApply(MetadataResults::toResponse));
     }
 

@@ -167,10 +167,7 @@ public final class LeaderCaller {
    */
   public <R extends Message, T> Map<PartitionKey, CompletableFuture<T>> callEach(
       Collection<PartitionKey> partitions, Batched<R, T> kind, Policy policy) {
-    var call = new Call<>(this::leaderOf, kind, policy);
-    partitions.forEach(partition -> call.results.put(partition, new CompletableFuture<>()));
-    call.attempt(call.results.keySet());
-    return Collections.unmodifiableMap(call.results);
+    return new Call<>(this::leaderOf, kind, policy).start(partitions);
   }
 
   /**
@@ -181,10 +178,7 @@ public final class LeaderCaller {
   <R extends Message, T> CompletableFuture<T> callAt(
       IntSupplier guess, Batched<R, T> kind, Policy policy) {
     var call = new Call<>(partition -> guess.getAsInt(), kind, policy);
-    var result = new CompletableFuture<T>();
-    call.results.put(METADATA, result);
-    call.attempt(call.results.keySet());
-    return result;
+    return requireNonNull(call.start(List.of(METADATA)).get(METADATA));
   }
 
   /** The attempts of one call. */
@@ -201,7 +195,13 @@ public final class LeaderCaller {
       this.policy = policy;
     }
 
-    void attempt(Collection<PartitionKey> partitions) {
+    Map<PartitionKey, CompletableFuture<T>> start(Collection<PartitionKey> partitions) {
+      partitions.forEach(partition -> results.put(partition, new CompletableFuture<>()));
+      attempt(results.keySet());
+      return Collections.unmodifiableMap(results);
+    }
+
+    private void attempt(Collection<PartitionKey> partitions) {
       partitions.stream().collect(Collectors.groupingBy(leaderOf)).forEach(this::attemptAt);
     }
 

@@ -58,7 +58,8 @@ public final class BrokerConfig {
           "connection.requests",
           "fetch.response.bytes",
           "network.client.threads",
-          "network.out.bytes");
+          "network.out.bytes",
+          "stall.timeout.millis");
 
   private static final Logger LOG = LoggerFactory.getLogger(BrokerConfig.class);
 
@@ -266,12 +267,6 @@ public final class BrokerConfig {
       define(
           withDefault("handshake.timeout.millis", integer(100, 600_000), 10_000),
           "Time for a connection to complete its handshake, 100 to 600000. Default: 10000.");
-
-  public static final ConfigKey<Integer> STALL_TIMEOUT_MILLIS =
-      define(
-          withDefault("stall.timeout.millis", integer(100, 3_600_000), 30_000),
-          "A connection is closed when a transfer falls this far behind a rate of 64"
-              + " KiB/s, 100 to 3600000. Default: 30000.");
 
   public static final ConfigKey<Integer> RAFT_ELECTION_TIMEOUT_MILLIS =
       define(

@@ -25,6 +25,7 @@ public record NetworkConfig(
   private static final int MIN_OUT_BYTES = 16 << 20;
   private static final int OUT_BYTES_PER_CONNECTION = 4 << 20;
   private static final int REQUESTS_PER_CONNECTION = 256;
+  private static final int STALL_MILLIS = 30_000;
 
   public static NetworkConfig from(BrokerConfig config) {
     return new NetworkConfig(
@@ -38,7 +39,7 @@ public record NetworkConfig(
         OUT_BYTES_PER_CONNECTION,
         REQUESTS_PER_CONNECTION,
         config.get(BrokerConfig.HANDSHAKE_TIMEOUT_MILLIS),
-        config.get(BrokerConfig.STALL_TIMEOUT_MILLIS),
+        STALL_MILLIS,
         config.get(BrokerConfig.AUTH_MAX_PENDING_CONNECTIONS),
         config.get(BrokerConfig.NETWORK_REQUEST_BYTES));
   }

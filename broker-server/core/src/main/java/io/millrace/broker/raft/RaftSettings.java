@@ -6,7 +6,6 @@ import io.millrace.broker.config.BrokerConfig;
  * The configurable replication settings.
  *
  * @param electionTimeoutMillis the normal election timeout; see {@code ElectionPolicy}
- * @param checkpointBytes applied log bytes that trigger a checkpoint
  * @param checkpointMillis time after which newly applied entries trigger a checkpoint
  * @param resyncBytesPerSecond I/O limit shared by all repairs on a broker
  * @param scrubBytesPerSecond read limit of the scrubber; 0 disables it
@@ -14,7 +13,6 @@ import io.millrace.broker.config.BrokerConfig;
  */
 public record RaftSettings(
     int electionTimeoutMillis,
-    long checkpointBytes,
     long checkpointMillis,
     long resyncBytesPerSecond,
     long scrubBytesPerSecond,
@@ -26,9 +24,6 @@ public record RaftSettings(
    */
   public static final int HEARTBEAT_FACTOR = 4;
 
-  /** Bounds the replay at startup. */
-  private static final long CHECKPOINT_BYTES = 64 << 20;
-
   public int heartbeatMillis() {
     return electionTimeoutMillis / HEARTBEAT_FACTOR;
   }
@@ -36,7 +31,6 @@ public record RaftSettings(
   public static RaftSettings from(BrokerConfig config) {
     return new RaftSettings(
         config.get(BrokerConfig.RAFT_ELECTION_TIMEOUT_MILLIS),
-        CHECKPOINT_BYTES,
         config.get(BrokerConfig.CHECKPOINT_INTERVAL_MILLIS),
         config.get(BrokerConfig.RESYNC_BYTES_PER_SECOND),
         config.get(BrokerConfig.SCRUB_BYTES_PER_SECOND),

@@ -24,8 +24,6 @@ import java.util.List;
 import java.util.Objects;
 import java.util.concurrent.CompletableFuture;
 import org.jspecify.annotations.Nullable;
-import org.slf4j.Logger;
-import org.slf4j.LoggerFactory;
 
 /**
  * A running member of a Raft group: a JRaft node, its log and its state machine. {@link
@@ -50,8 +48,6 @@ import org.slf4j.LoggerFactory;
  * <p>Threading: thread-safe. Stopping blocks on disk I/O.
  */
 public final class Replica implements RaftGroup {
-
-  private static final Logger LOG = LoggerFactory.getLogger(Replica.class);
 
   private final RaftContext context;
   private final ReplicaSpec spec;
@@ -108,13 +104,8 @@ public final class Replica implements RaftGroup {
   private void submit(ByteBuffer batch, long expectedTerm, ProposalCallback callback) {
     Task task = new Task(batch, new StateMachineBridge.ProposalClosure(callback));
     task.setExpectedTerm(expectedTerm);
-    try {
-      if (!NodeHooks.propose(node, task)) {
-        callback.failed(new ProposalFailure(true, "the replica has stopped"));
-      }
-    } catch (IllegalStateException e) {
-      // The node is shutting down and has already failed the callback.
-      LOG.debug("{}: {}", name(), e.getMessage());
+    if (!NodeHooks.propose(node, task)) {
+      callback.failed(new ProposalFailure(true, "the replica has stopped"));
     }
   }
 

@@ -1,5 +1,7 @@
 package io.millrace.broker.replica;
 
+import static java.util.Objects.requireNonNullElse;
+
 import com.alipay.sofa.jraft.ReplicatorGroup;
 import com.alipay.sofa.jraft.conf.Configuration;
 import com.alipay.sofa.jraft.core.NodeImpl;
@@ -289,7 +291,9 @@ public final class ReplicaMembers {
               done.complete(
                   status.isOk()
                       ? Status.OK
-                      : new Failure(ErrorCode.OUTCOME_UNKNOWN, status.toString())));
+                      : new Failure(
+                          ErrorCode.OUTCOME_UNKNOWN,
+                          requireNonNullElse(status.getErrorMsg(), status.toString()))));
     } catch (IllegalArgumentException | IllegalStateException e) {
       done.complete(Failure.rejected(String.valueOf(e.getMessage())));
     }

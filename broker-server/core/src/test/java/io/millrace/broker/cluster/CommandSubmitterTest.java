@@ -69,6 +69,20 @@ class CommandSubmitterTest {
   }
 
   @Test
+  void retriesEndOnceTheCallerHasGivenUp() {
+    FakeCluster cluster = FakeCluster.started(3);
+    cluster.elect(0);
+    int timers = cluster.scheduler.size();
+    for (int i = 0; i < 100; i++) {
+      cluster.node(2).metadata.submit(IDS, 30_000).cancel(false);
+    }
+
+    cluster.scheduler.advance(LeaderCaller.BACKOFF_MILLIS);
+
+    assertThat(cluster.scheduler.size()).isLessThanOrEqualTo(timers);
+  }
+
+  @Test
   void failsAsNotDoneWithoutALeader() {
     FakeCluster cluster = FakeCluster.started(3);
     cluster.elect(0);

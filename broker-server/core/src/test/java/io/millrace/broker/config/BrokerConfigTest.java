@@ -84,7 +84,7 @@ class BrokerConfigTest {
                 Path.of("/tls/b2.pem"), Path.of("/tls/b2.key"), Path.of("/tls/trust.pem")));
     assertThat(config.get(BrokerConfig.MAX_FRAME_BYTES)).isEqualTo(32 << 20);
     assertThat(RaftSettings.from(config))
-        .isEqualTo(new RaftSettings(2_000, 64L << 20, 60_000, 100L << 20, 4L << 20, 21_600_000));
+        .isEqualTo(new RaftSettings(2_000, 60_000, 100L << 20, 4L << 20, 21_600_000));
     assertThat(config.describe())
         .contains("max.frame.bytes = 32 MiB (file)")
         .hasLineCount(BrokerConfig.of(valid(), HEAP, List.of()).keys().size());
@@ -151,8 +151,8 @@ class BrokerConfigTest {
 
   @Test
   void ignoresASettingThatHasBecomeAConstant() {
-    assertThat(RaftSettings.from(with("checkpoint.bytes", "1MiB")).checkpointBytes())
-        .isEqualTo(64 << 20);
+    assertThat(NetworkConfig.from(with("stall.timeout.millis", "100")).stallMillis())
+        .isEqualTo(30_000);
   }
 
   @Test
@@ -192,7 +192,6 @@ class BrokerConfigTest {
         "max.connections | 0 | must be at least 1",
         "network.peer.threads | 65 | must be at most 64",
         "handshake.timeout.millis | 99 | must be at least 100",
-        "stall.timeout.millis | 99 | must be at least 100",
         "raft.election.timeout.millis | 99 | must be at least 100",
         "raft.election.timeout.millis | 60001 | must be at most 60000",
         "checkpoint.interval.millis | 1 | must be at least 100",

@@ -90,7 +90,7 @@ class NodeOptionsFactoryTest {
   void derivesTimersFromElectionTimeout() {
     JRaftRuntime.ensureStarted();
     RaftNodeOptions options = new RaftNodeOptions(null);
-    NodeOptionsFactory.apply(options, new RaftSettings(2000, 1, 1, 1, 0, 1));
+    NodeOptionsFactory.apply(options, new RaftSettings(2000, 1, 1, 0, 1));
     assertThat(options.getElectionTimeoutMs()).isEqualTo(2000);
     assertThat(options.getRaftOptions().getElectionHeartbeatFactor()).isEqualTo(4);
     assertThat(options.getLeaderLeaseTimeoutMs()).isEqualTo(1600);
@@ -103,7 +103,7 @@ class NodeOptionsFactoryTest {
   void retriesALostInstallSnapshotAsSoonAsOtherRequests() {
     JRaftRuntime.ensureStarted();
     RaftNodeOptions options = new RaftNodeOptions(null);
-    NodeOptionsFactory.apply(options, new RaftSettings(2000, 1, 1, 1, 0, 1));
+    NodeOptionsFactory.apply(options, new RaftSettings(2000, 1, 1, 0, 1));
     assertThat(options.getRpcInstallSnapshotTimeout()).isEqualTo(options.getRpcDefaultTimeout());
   }
 

@@ -26,7 +26,7 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Writes a checkpoint of a replica's state machine after a configured number of bytes or interval.
+ * Writes a checkpoint of a replica's state machine after 64 MiB of log, and at an interval.
  *
  * <p>Threading: runs on the group's state machine thread, between batches of applied entries. That
  * thread also sends the acks, so it only captures a checkpoint, and the {@link DiskLane} writes it.
@@ -39,6 +39,9 @@ import org.slf4j.LoggerFactory;
 public final class Checkpointer {
 
   private static final Logger LOG = LoggerFactory.getLogger(Checkpointer.class);
+
+  /** Bounds the replay at startup. */
+  private static final long CHECKPOINT_BYTES = 64 << 20;
 
   /** A checkpoint in the lane. It is {@code done} when it is written, has failed or is obsolete. */
   private record Write(DiskLane.Job job, CompletableFuture<Void> done) {}
@@ -93,7 +96,7 @@ public final class Checkpointer {
       writeBack.add(bytes);
     }
     bytesSince += bytes;
-    boolean due = bytesSince >= settings.checkpointBytes() || currentInterval() > lastInterval;
+    boolean due = bytesSince >= CHECKPOINT_BYTES || currentInterval() > lastInterval;
     if (due && hasFreeSpace()) {
       if (unfinished.isEmpty()) {
         submit(index, term, this::hasFreeSpace);

@@ -72,6 +72,9 @@ public final class ElectionPolicy {
   /** Gives an existing leader time to contact a replica or a broker that has just started. */
   private static final int TIMEOUT_AFTER_START_MILLIS = 300;
 
+  /** The node also waits this long for the responses to its pre-vote requests. */
+  private static final int MIN_HEAD_START_TIMEOUT_MILLIS = 100;
+
   /** Long enough for the previous rank to complete a pre-vote and a vote. */
   private static final int RANK_DELAY_MILLIS = 200;
 
@@ -333,7 +336,7 @@ public final class ElectionPolicy {
                 : TIMEOUT_AFTER_FAILURE_MILLIS);
     if (rank == 0 && node.term() == 0) {
       // A new group has no leader to wait for, so its first candidate gets a head start.
-      timeoutMillis = Math.max(TIMEOUT_AFTER_FAILURE_MILLIS, timeoutMillis - RANK_DELAY_MILLIS);
+      timeoutMillis = Math.max(MIN_HEAD_START_TIMEOUT_MILLIS, timeoutMillis - RANK_DELAY_MILLIS);
     }
     fastElection = new FastElection(failedBroker, nowMillis, timeoutMillis, rank);
     restartTimer(fastElection.timerAt(nowMillis));
