@@ -1,5 +1,6 @@
 package io.millrace.auth;
 
+import io.millrace.broker.common.Failure;
 import io.millrace.auth.message.AlterUser;
 import io.millrace.broker.datadir.ChecksummedProperties;
 import io.millrace.broker.datadir.DataLayout;
@@ -55,9 +56,9 @@ public record AdminFile(Disk disk, Path dataDir) {
       return null;
     }
     var content = new ChecksummedProperties(disk, path()).load();
-    if (content.corruption() != null) {
+    if (content.status() instanceof Failure error) {
       throw new IOException(
-          path() + ": " + content.corruption() + "; delete it, or run `broker reset-admin`");
+          path() + ": " + error.message() + "; delete it, or run `broker reset-admin`");
     }
     return AlterUser.parseFrom(HexFormat.of().parseHex(content.values().get("command")));
   }

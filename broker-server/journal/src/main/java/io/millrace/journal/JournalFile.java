@@ -1,5 +1,7 @@
 package io.millrace.journal;
 
+import io.millrace.broker.common.Failure;
+import io.millrace.broker.common.Status;
 import io.millrace.broker.io.DiskFile;
 import io.millrace.protocol.batch.Crc32c;
 import java.io.Closeable;
@@ -62,7 +64,7 @@ final class JournalFile implements Closeable {
   private final int capacity;
   private long tail;
   private long head;
-  private @Nullable String corruption;
+  private Status status = Status.OK;
 
   private JournalFile(DiskFile file, long bytes) {
     this.file = file;
@@ -102,7 +104,7 @@ final class JournalFile implements Closeable {
       }
     }
     if (ring.head == 0) {
-      ring.corruption = "it is missing, truncated or overwritten";
+      ring.status = Failure.corrupt("it is missing, truncated or overwritten");
     } else {
       ring.readBlocks(ring.head, ring.head + 1, chunk);
       ring.decodeInUse(chunk, ring.head); // It may have been a further commit.
@@ -110,9 +112,9 @@ final class JournalFile implements Closeable {
     return ring;
   }
 
-  /** Returns what {@link #recover} or {@link #forEach} found to be corrupt, or null. */
-  @Nullable String corruption() {
-    return corruption;
+  /** Returns whether {@link #recover} or {@link #forEach} has found corruption. */
+  Status status() {
+    return status;
   }
 
   long head() {
@@ -173,7 +175,7 @@ final class JournalFile implements Closeable {
         continue;
       }
       if (firstMissing < header.first()) {
-        corruption = "the fsynced block at byte " + positionOf(firstMissing) + " is lost";
+        status = Failure.corrupt("the fsynced block at byte " + positionOf(firstMissing) + " is lost");
       }
       if (number == header.first()) {
         payload = ByteBuffer.allocate((int) (header.end() - number) * PAYLOAD_BYTES);
@@ -208,7 +210,7 @@ final class JournalFile implements Closeable {
   private @Nullable Header decodeInUse(ByteBuffer block, long number) {
     Header header = decode(block, number);
     if (header == null) {
-      corruption = "the block at byte " + positionOf(number) + " is invalid";
+      status = Failure.corrupt("the block at byte " + positionOf(number) + " is invalid");
     }
     return header;
   }

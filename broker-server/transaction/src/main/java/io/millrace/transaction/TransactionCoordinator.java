@@ -181,7 +181,7 @@ public final class TransactionCoordinator {
   public CompletableFuture<TransactionState> init(
       TransactionRef sender, int timeoutMillis, long instance, Client client) {
     if (validateId(sender.getId()) instanceof Failure problem) {
-      return failedFuture(error(MALFORMED_REQUEST, "%s", problem.message()));
+      return failedFuture(problem.toException());
     }
     if (timeoutMillis < 1 || timeoutMillis > MAX_TIMEOUT_MILLIS) {
       String message = "the transaction timeout is %s ms; set it to between 1 and %s";

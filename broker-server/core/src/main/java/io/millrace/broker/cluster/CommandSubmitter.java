@@ -2,6 +2,7 @@ package io.millrace.broker.cluster;
 
 import static io.millrace.broker.cluster.metadata.state.MetadataResults.error;
 
+import io.millrace.broker.common.Failure;
 import com.google.protobuf.Message;
 import io.millrace.broker.cluster.message.MetadataCommand;
 import io.millrace.broker.cluster.message.MetadataResult;
@@ -224,8 +225,8 @@ final class CommandSubmitter {
     }
 
     private String noLeaderReason(int leader) {
-      if (metadataGroup.failure() != null) {
-        return "the metadata replica stopped: " + metadataGroup.failure();
+      if (metadataGroup.status() instanceof Failure error) {
+        return "the metadata replica stopped: " + error.message();
       }
       return leader == 0 || leader == self
           ? "no metadata leader is ready"

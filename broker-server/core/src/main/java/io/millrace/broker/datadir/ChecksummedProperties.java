@@ -1,5 +1,7 @@
 package io.millrace.broker.datadir;
 
+import io.millrace.broker.common.Failure;
+import io.millrace.broker.common.Status;
 import io.millrace.broker.io.AtomicFile;
 import io.millrace.broker.io.Disk;
 import io.millrace.protocol.batch.Crc32c;
@@ -33,9 +35,12 @@ public record ChecksummedProperties(Disk disk, Path path) {
    * The result of reading a file.
    *
    * @param values empty if the file is unusable
-   * @param corruption why the file is unusable, or null
    */
-  public record Content(Map<String, String> values, @Nullable String corruption) {}
+  public record Content(Map<String, String> values, Status status) {
+    static Content unusable(String reason) {
+      return new Content(Map.of(), Failure.corrupt(reason));
+    }
+  }
 
   public boolean exists() {
     return disk.exists(path);
@@ -56,12 +61,12 @@ public record ChecksummedProperties(Disk disk, Path path) {
    */
   public Content load() throws IOException {
     if (!exists()) {
-      return new Content(Map.of(), "the file is missing");
+      return Content.unusable("the file is missing");
     }
     String text = StandardCharsets.UTF_8.decode(AtomicFile.read(disk, path, MAX_BYTES)).toString();
     String body = text.substring(0, text.lastIndexOf("\n" + CRC) + 1);
     if (!text.trim().equals(body + checksumLine(body))) {
-      return new Content(Map.of(), "the checksum does not match");
+      return Content.unusable("the checksum does not match");
     }
     Map<String, String> values = new LinkedHashMap<>();
     for (String line : body.split("\n")) {
@@ -70,10 +75,10 @@ public record ChecksummedProperties(Disk disk, Path path) {
     }
     String version = String.valueOf(values.remove("format"));
     if (!version.matches("[1-9][0-9]{0,8}")) {
-      return new Content(Map.of(), "invalid format version " + version);
+      return Content.unusable("invalid format version " + version);
     }
     DataDirectory.checkVersion(path, Integer.parseInt(version), VERSION);
-    return new Content(values, null);
+    return new Content(values, Status.OK);
   }
 
   private static String checksumLine(String body) {

@@ -2,6 +2,7 @@ package io.millrace.broker.datadir;
 
 import static java.util.Objects.requireNonNull;
 
+import io.millrace.broker.common.Failure;
 import io.millrace.broker.common.Platform;
 import io.millrace.broker.config.BrokerConfig;
 import io.millrace.broker.io.AtomicFile;
@@ -250,8 +251,8 @@ public final class DataDirectory implements AutoCloseable {
   /** Reads an essential file, and repairs it if one of its copies is corrupt. */
   public Map<String, String> read(MirroredProperties file) throws IOException {
     ChecksummedProperties.Content content = file.load();
-    if (content.corruption() != null) {
-      throw reformatRequired(content.corruption());
+    if (content.status() instanceof Failure error) {
+      throw reformatRequired(error.message());
     }
     file.repair(content);
     return content.values();
@@ -293,9 +294,9 @@ public final class DataDirectory implements AutoCloseable {
           "Data directory %s is not formatted. Run `bin/millrace broker format`", dataDir);
     }
     ChecksummedProperties.Content content = idFile(disk, dataDir).load();
-    if (content.corruption() != null) {
+    if (content.status() instanceof Failure error) {
       throw reformatRequired(
-          dataDir, brokerId, clusterId, content.corruption() + ". Check data.dir");
+          dataDir, brokerId, clusterId, error.message() + ". Check data.dir");
     }
     Map<String, String> values = content.values();
     requireOwner(dataDir, "broker", values.get("broker"), Integer.toString(brokerId));

@@ -1,5 +1,6 @@
 package io.millrace.broker.datadir;
 
+import io.millrace.broker.common.Failure;
 import io.millrace.broker.io.Disk;
 import java.io.IOException;
 import java.nio.file.Path;
@@ -33,11 +34,11 @@ final class LastRunFile {
     currentBootId = disk.bootId();
     boolean firstRun = !file.exists() && !disk.exists(DataLayout.topics(dataDir));
     ChecksummedProperties.Content content = file.load();
-    if (content.corruption() != null && !firstRun) {
+    if (content.status() instanceof Failure error && !firstRun) {
       LOG.warn(
           "Assuming power loss because {} is unusable: {}",
           dataDir.resolve(FILE_NAME),
-          content.corruption());
+          error.message());
     }
     previousBootId = content.values().getOrDefault("boot", "");
     wasClean = firstRun || Boolean.parseBoolean(content.values().get("clean"));

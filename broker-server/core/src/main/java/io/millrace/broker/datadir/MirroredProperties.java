@@ -1,5 +1,6 @@
 package io.millrace.broker.datadir;
 
+import io.millrace.broker.common.Failure;
 import io.millrace.broker.io.Disk;
 import java.io.IOException;
 import java.nio.file.Path;
@@ -44,11 +45,14 @@ public final class MirroredProperties {
   /** Reads the first intact file. Reports corruption only if both are unusable. */
   ChecksummedProperties.Content load() throws IOException {
     ChecksummedProperties.Content first = primary.load();
-    ChecksummedProperties.Content best = first.corruption() == null ? first : copy.load();
-    return best.corruption() == null
-        ? best
-        : new ChecksummedProperties.Content(
-            Map.of(), path + " and its copy are unusable: " + first.corruption());
+    if (!(first.status() instanceof Failure error)) {
+      return first;
+    }
+    ChecksummedProperties.Content second = copy.load();
+    return second.status().isOk()
+        ? second
+        : ChecksummedProperties.Content.unusable(
+            path + " and its copy are unusable: " + error.message());
   }
 
   /** Rewrites a corrupt or outdated file. If that fails, the next start tries again. */

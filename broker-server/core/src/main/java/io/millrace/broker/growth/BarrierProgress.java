@@ -52,7 +52,7 @@ public record BarrierProgress(PartitionLookup partitions, LeaderCaller leaders) 
     return confirmed.thenApply(
         status -> {
           if (status instanceof Failure error) {
-            return failed(Errors.info(error.code(), error.message()));
+            return failed(error.toInfo());
           }
           Barriers barriers = partition.barrierGates().barriers();
           long start = partition.replicatedLogStartOffset();

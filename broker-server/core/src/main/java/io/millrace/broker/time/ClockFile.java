@@ -1,5 +1,6 @@
 package io.millrace.broker.time;
 
+import io.millrace.broker.common.Failure;
 import io.millrace.broker.datadir.ChecksummedProperties;
 import io.millrace.broker.datadir.DataLayout;
 import io.millrace.broker.io.Disk;
@@ -45,18 +46,18 @@ public final class ClockFile {
     file = new ChecksummedProperties(disk, DataLayout.clock(dataDir));
     bootId = disk.bootId();
     ChecksummedProperties.Content content = file.load();
-    if (content.corruption() == null) {
-      resume(content.values());
-    } else {
+    if (content.status() instanceof Failure error) {
       if (file.exists()) {
         String message = "Ignoring {}: {}. The time will come from a peer or the wall clock";
-        LOG.warn(message, file.path(), content.corruption());
+        LOG.warn(message, file.path(), error.message());
       }
       clock.resume(EPOCH, -1);
+    } else {
+      resume(content.values());
     }
     last = clock.read();
     showedLongDowntime =
-        content.corruption() == null && last.pendingDowntimeMillis() > ClusterClock.MAX_SKEW_MILLIS;
+        content.status().isOk() && last.pendingDowntimeMillis() > ClusterClock.MAX_SKEW_MILLIS;
   }
 
   /** Returns whether the broker was down for over a minute, with only the wall clock to say so. */

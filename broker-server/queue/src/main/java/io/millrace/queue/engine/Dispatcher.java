@@ -595,7 +595,7 @@ public final class Dispatcher implements PartitionChooser.Candidate {
             status ->
                 status instanceof Failure error
                     ? CompletableFuture.failedFuture(
-                        new RejectedException(error.code(), error.message()))
+                        error.toException())
                     : result);
   }
 

@@ -298,9 +298,7 @@ public final class PartitionQueues implements PartitionExtension {
 
   /** Returns a dispatcher that can serve requests, or throws {@link RejectedException}. */
   Dispatcher dispatcher(QueueInfo queue) {
-    if (partition.checkQuorumContact() instanceof Failure error) {
-      throw new RejectedException(error.code(), error.message());
-    }
+    partition.checkQuorumContact().throwIfFailed();
     Dispatcher dispatcher = dispatchers.get(queue.getId());
     if (dispatcher == null || dispatcher.term != partition.leaderTerm()) {
       reconcile.run();

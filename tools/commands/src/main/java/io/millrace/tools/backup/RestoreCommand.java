@@ -112,13 +112,6 @@ public final class RestoreCommand extends ClientCommand {
       description = "Only give up an unfinished restore, and delete what it has uploaded.")
   private boolean cancel;
 
-  @Option(
-      names = "--compression",
-      hidden = true,
-      paramLabel = "CODEC",
-      description = "Has no effect.")
-  private String compression;
-
   /** What this run leaves out. */
   private final List<String> failures = new ArrayList<>();
 
@@ -176,9 +169,6 @@ public final class RestoreCommand extends ClientCommand {
     }
     if (onlyUsers && !selected.isEmpty()) {
       throw new UsageException("--only-users restores no topic; use --users with --topic");
-    }
-    if (compression != null) {
-      warn("--compression has no effect, because each batch keeps its codec");
     }
   }
 

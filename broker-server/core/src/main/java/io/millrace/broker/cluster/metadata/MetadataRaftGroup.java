@@ -1,5 +1,7 @@
 package io.millrace.broker.cluster.metadata;
 
+import io.millrace.broker.common.Failure;
+import io.millrace.broker.common.Status;
 import com.google.protobuf.ByteString;
 import com.google.protobuf.InvalidProtocolBufferException;
 import com.google.protobuf.MessageLite;
@@ -70,7 +72,7 @@ public final class MetadataRaftGroup implements ReplicaStateMachine {
   private volatile MetadataState state = MetadataState.EMPTY;
   private volatile long startedTerm;
   private volatile int leader;
-  private volatile @Nullable String failure;
+  private volatile Status status = Status.OK;
   // Whether the current apply batch changed the state. Apply thread only.
   private boolean changed;
   // Whether the brokers or this group's members changed since the checkpoint. Apply thread only.
@@ -92,7 +94,7 @@ public final class MetadataRaftGroup implements ReplicaStateMachine {
   public void replicaRestarts() {
     startedTerm = 0;
     leader = 0;
-    failure = null;
+    status = Status.OK;
     applied = initial;
     restoreSecondMachine(0, ByteString.EMPTY);
     notifyListeners();
@@ -205,9 +207,9 @@ public final class MetadataRaftGroup implements ReplicaStateMachine {
     return raft == null;
   }
 
-  /** Returns the reason why the replica stopped, or null. */
-  public @Nullable String failure() {
-    return failure;
+  /** Returns a failure once the replica has stopped, until it is started again. */
+  public Status status() {
+    return status;
   }
 
   /** Proposes a prepared command. The future completes no later than the end of the leadership. */
@@ -405,7 +407,7 @@ public final class MetadataRaftGroup implements ReplicaStateMachine {
 
   @Override
   public void failed(String reason) {
-    failure = reason;
+    status = new Failure(ErrorCode.NO_METADATA_LEADER, reason);
     startedTerm = 0;
     leader = 0;
     LOG.error("The metadata replica stopped: {}", reason);

@@ -1,7 +1,6 @@
 package io.millrace.broker.log.inspect;
 
 import io.millrace.broker.log.segment.EpochTable;
-import io.millrace.broker.log.segment.RecoveryPointSlot;
 import io.millrace.broker.log.segment.SegmentFooter;
 import io.millrace.broker.log.segment.SegmentHeader;
 import io.millrace.broker.log.segment.SegmentName;
@@ -20,8 +19,6 @@ import org.jspecify.annotations.Nullable;
  * @param valid ranges of valid entries, ascending
  * @param corrupt the ranges between them
  * @param epochs the terms of the entries that were read
- * @param recoveryPoint the recovery point in the index, or null
- * @param indexProblem what is wrong with the index, or null
  */
 public record SegmentReport(
     Path log,
@@ -33,6 +30,4 @@ public record SegmentReport(
     long nextOffset,
     List<ValidRange> valid,
     List<CorruptRange> corrupt,
-    EpochTable epochs,
-    @Nullable RecoveryPointSlot recoveryPoint,
-    @Nullable String indexProblem) {}
+    EpochTable epochs) {}

@@ -38,7 +38,6 @@ public final class SegmentVerifier {
 
   private boolean comparingIndex;
   private int indexOrdinal;
-  private @Nullable String indexProblem;
 
   /** The batch of the last index entry that matched the log. */
   private @Nullable StoredBatch lastConfirmed;
@@ -49,8 +48,7 @@ public final class SegmentVerifier {
   private SegmentVerifier(SegmentReader reader) {
     this.reader = reader;
     this.index = reader.index();
-    this.indexProblem = index.problem();
-    this.comparingIndex = indexProblem == null;
+    this.comparingIndex = index.isUsable();
   }
 
   /**
@@ -71,7 +69,7 @@ public final class SegmentVerifier {
         switch (batch.kind()) {
           case HEADER -> checkHeader(batch);
           case ENTRY -> addEntry(batch);
-          case FOOTER -> checkIndexEnd();
+          case FOOTER -> {} // The reader has checked it.
         }
       }
     } while (skipCorruption());
@@ -86,9 +84,7 @@ public final class SegmentVerifier {
         reader.cursor().offset(),
         List.copyOf(valid),
         List.copyOf(corrupt),
-        reader.epochs(),
-        index.recoveryPoint(),
-        indexProblem);
+        reader.epochs());
   }
 
   /** Checks the fields that the header's checksum does not cover. */
@@ -132,15 +128,6 @@ public final class SegmentVerifier {
       indexConflict = "entry " + ordinal + " is " + stored + ", expected " + expected;
     } else if (ordinal < index.count()) { // An active segment's index may lag behind the log.
       comparingIndex = false;
-      indexProblem = "entry " + ordinal + " has a wrong checksum";
-    }
-  }
-
-  private void checkIndexEnd() throws IOException {
-    if (comparingIndex
-        && (index.count() != indexOrdinal + 1
-            || !reader.cursor().endEntry().equals(index.entry(indexOrdinal)))) {
-      indexProblem = "the end entry is missing or wrong";
     }
   }
 
@@ -168,12 +155,8 @@ public final class SegmentVerifier {
     boolean footerChainDiffers = reader.footer() == null && reader.scanner().footer() != null;
     if (footerChainDiffers && corrupt.size() == 1) {
       invalidateSince(lastConfirmed, corrupt.remove(0).reason());
-    } else if (indexConflict != null && corrupt.isEmpty()) {
-      if (reader.footer() != null) {
-        indexProblem = indexConflict;
-      } else {
-        invalidateSince(lastConfirmed, "the log and its index disagree: " + indexConflict);
-      }
+    } else if (indexConflict != null && corrupt.isEmpty() && reader.footer() == null) {
+      invalidateSince(lastConfirmed, "the log and its index disagree: " + indexConflict);
     }
   }
 

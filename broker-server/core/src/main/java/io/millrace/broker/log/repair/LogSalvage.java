@@ -1,5 +1,7 @@
 package io.millrace.broker.log.repair;
 
+import io.millrace.broker.common.Failure;
+import io.millrace.broker.common.Status;
 import io.millrace.broker.io.AtomicFile;
 import io.millrace.broker.io.Disk;
 import io.millrace.broker.io.Quarantine;
@@ -38,10 +40,10 @@ public final class LogSalvage {
   /**
    * The outcome of {@link #run}.
    *
-   * @param reason the first problem found, or null if the log is intact
+   * @param status the first problem that was found, if any
    * @param quarantined the new locations of the segments that were removed entirely
    */
-  public record Result(@Nullable String reason, List<Path> quarantined) {}
+  public record Result(Status status, List<Path> quarantined) {}
 
   private final LogInspector inspector;
   private final SegmentRepair repair;
@@ -64,7 +66,7 @@ public final class LogSalvage {
    */
   public Result run(long lastSynced) throws IOException {
     if (!disk.exists(directory)) {
-      return new Result(null, List.of());
+      return new Result(Status.OK, List.of());
     }
 
     List<SegmentName> segments = segments();
@@ -87,12 +89,12 @@ public final class LogSalvage {
           LOG.warn("Shortened a segment in {} and quarantined the original: {}", directory, reason);
         }
         List<SegmentName> removed = segments.subList(shortened ? i + 1 : i, segments.size());
-        return new Result(reason, quarantine(removed, reason));
+        return new Result(Failure.corrupt(reason), quarantine(removed, reason));
       }
       previous = report;
     }
     deleteIndexes();
-    return new Result(null, List.of());
+    return new Result(Status.OK, List.of());
   }
 
   /** Quarantines the segment that contains an entry and all later ones. */

@@ -199,9 +199,7 @@ public final class SegmentRepair {
             name.baseOffset(),
             List.of(),
             List.of(),
-            EpochTable.EMPTY,
-            null,
-            null);
+            EpochTable.EMPTY);
     return planClosed(empty, new SegmentHeader(inspector.identity(), name, logTime), next);
   }
 

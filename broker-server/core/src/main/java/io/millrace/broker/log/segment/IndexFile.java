@@ -39,7 +39,7 @@ public final class IndexFile implements Closeable {
   private static final int READ_AHEAD_ENTRIES = 256;
 
   private final @Nullable DiskFile file;
-  private @Nullable String problem;
+  private final boolean usable;
   private @Nullable RecoveryPointSlot recoveryPoint;
   private long entryBytes;
   private List<@Nullable IndexEntry> chunk = List.of();
@@ -49,12 +49,11 @@ public final class IndexFile implements Closeable {
   IndexFile(@Nullable DiskFile file, SegmentName name) throws IOException {
     this.file = file;
     ByteBuffer header = ByteBuffer.allocate(ENTRIES_OFFSET);
-    if (file == null) {
-      problem = "the file is missing";
-    } else if (!file.readFully(header, 0)
-        || !header.slice(0, HEADER_BYTES).equals(header(name).limit(HEADER_BYTES))) {
-      problem = "the header does not match the segment";
-    } else {
+    usable =
+        file != null
+            && file.readFully(header, 0)
+            && header.slice(0, HEADER_BYTES).equals(header(name).limit(HEADER_BYTES));
+    if (file != null && usable) {
       entryBytes = Math.max(0, file.size() - ENTRIES_OFFSET);
       recoveryPoint =
           RecoveryPointSlot.newer(
@@ -63,7 +62,7 @@ public final class IndexFile implements Closeable {
     }
   }
 
-  /** Opens an index. An unusable one has no entries and reports a {@link #problem}. */
+  /** Opens an index. An unusable one has no entries. */
   public static IndexFile open(Disk disk, Path path, SegmentName name) throws IOException {
     DiskFile file;
     try {
@@ -128,9 +127,9 @@ public final class IndexFile implements Closeable {
     return entries;
   }
 
-  /** Returns why the file is unusable, or null. */
-  public @Nullable String problem() {
-    return problem;
+  /** Returns whether the file exists, and its header matches the segment. */
+  public boolean isUsable() {
+    return usable;
   }
 
   /** Returns the newer of the two slots, or null if neither is valid. */

@@ -1,5 +1,6 @@
 package io.millrace.broker.replica.lifecycle;
 
+import io.millrace.broker.common.Failure;
 import io.millrace.broker.cluster.LocalReplicas.DirectoryState;
 import io.millrace.broker.cluster.metadata.state.ReplicaId;
 import io.millrace.broker.datadir.ChecksummedProperties;
@@ -92,10 +93,9 @@ public final class ReplicaDirectories {
       return DirectoryState.EMPTY;
     }
     ChecksummedProperties.Content content = file.load();
-    String corruption = content.corruption();
-    if (corruption != null) {
+    if (content.status() instanceof Failure error) {
       // Treat it as missing. The segment headers also identify the log, and repair checks them.
-      LOG.warn("{} is corrupt: {}", directory.resolve(DataLayout.REPLICA_ID), corruption);
+      LOG.warn("{} is corrupt: {}", directory.resolve(DataLayout.REPLICA_ID), error.message());
       return DirectoryState.EMPTY;
     }
     return content.values().equals(identity(id)) ? DirectoryState.PRESENT : DirectoryState.FOREIGN;

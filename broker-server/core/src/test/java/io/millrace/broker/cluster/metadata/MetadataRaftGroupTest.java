@@ -3,6 +3,7 @@ package io.millrace.broker.cluster.metadata;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
+import io.millrace.broker.common.Failure;
 import com.google.protobuf.ByteString;
 import io.millrace.broker.cluster.Commands;
 import io.millrace.broker.cluster.message.MetadataCommand;
@@ -81,7 +82,7 @@ class MetadataRaftGroupTest {
     group.addListener(reported::incrementAndGet);
     group.replicaRestarts();
     assertThat(reported).hasValue(1);
-    assertThat(group.failure()).isNull();
+    assertThat(group.status().isOk()).isTrue();
     assertThat(group.state()).isSameAs(before);
     group.restore(older, 3, 1);
     assertThat(group.checkpoint()).isEqualTo(older);
@@ -145,6 +146,6 @@ class MetadataRaftGroupTest {
     group.failed("disk gone");
     assertThat(group.isReady()).isFalse();
     assertThat(group.leader()).isZero();
-    assertThat(group.failure()).isEqualTo("disk gone");
+    assertThat(((Failure) group.status()).message()).isEqualTo("disk gone");
   }
 }

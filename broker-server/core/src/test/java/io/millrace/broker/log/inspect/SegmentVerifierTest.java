@@ -118,7 +118,6 @@ class SegmentVerifierTest extends SegmentFixture {
     assertThat(report.valid().get(1).firstIndex()).isEqualTo(victim.index() + 1);
     assertThat(report.valid().get(1).position()).isEqualTo(victim.end());
     assertThat(report.footer()).as("the footer is still valid").isNotNull();
-    assertThat(report.indexProblem()).isNull();
   }
 
   @Test
@@ -135,7 +134,6 @@ class SegmentVerifierTest extends SegmentFixture {
     report = verify(closed());
     assertThat(report.valid()).as("without the index the rest is not found").hasSize(1);
     assertThat(report.corrupt().get(0).endPosition()).isEqualTo(disk.content(closed()).length);
-    assertThat(report.indexProblem()).isEqualTo("the file is missing");
   }
 
   @Test

@@ -4,6 +4,8 @@ import static io.millrace.broker.log.TestBatches.records;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
+import io.millrace.broker.common.Failure;
+import io.millrace.broker.common.Status;
 import io.millrace.broker.io.Throttler;
 import io.millrace.broker.log.BatchEntry;
 import io.millrace.broker.log.FsyncPolicy;
@@ -106,7 +108,7 @@ class LogSalvageTest {
 
   @Test
   void keepsIntactLog() throws IOException {
-    assertThat(salvage().run(LogSalvage.ALL_SYNCED).reason()).isNull();
+    assertThat(salvage().run(LogSalvage.ALL_SYNCED).status()).isEqualTo(Status.OK);
     assertKeeps(ENTRIES);
   }
 
@@ -119,7 +121,7 @@ class LogSalvageTest {
 
     LogSalvage.Result result = salvage().run(LogSalvage.ALL_SYNCED);
 
-    assertThat(result.reason()).contains(corrupt.getFileName().toString()).contains("checksum");
+    assertThat(reasonOf(result)).contains(corrupt.getFileName().toString()).contains("checksum");
     assertThat(result.quarantined()).hasSize(segments.size() - 3);
     assertThat(disk.allContent()).containsValue(before.get(corrupt));
     for (Path moved : result.quarantined()) {
@@ -133,7 +135,7 @@ class LogSalvageTest {
   void aMissingSegmentEndsTheLog() throws IOException {
     Path missing = segments().get(1);
     disk.lose(missing);
-    assertThat(salvage().run(LogSalvage.ALL_SYNCED).reason()).contains("are missing");
+    assertThat(reasonOf(salvage().run(LogSalvage.ALL_SYNCED))).contains("are missing");
     assertKeeps(SegmentName.parse(missing).firstIndex() - 1);
   }
 
@@ -146,7 +148,7 @@ class LogSalvageTest {
     int head = content.getInt(8) + 12;
     disk.flip(corrupt, head + 15, 7); // The last byte of the first batch's term: 1 becomes 129.
     LogSalvage.Result result = salvage().run(LogSalvage.ALL_SYNCED);
-    assertThat(result.reason()).contains(corrupt.getFileName().toString());
+    assertThat(reasonOf(result)).contains(corrupt.getFileName().toString());
     assertKeeps(first - 1);
   }
 
@@ -154,7 +156,7 @@ class LogSalvageTest {
   void tornTailCostsOnlyItsOwnEntry() throws IOException {
     Path last = segments().get(segments().size() - 1);
     disk.put(last, Arrays.copyOf(disk.content(last), disk.content(last).length - 5));
-    assertThat(salvage().run(LogSalvage.ALL_SYNCED).reason())
+    assertThat(reasonOf(salvage().run(LogSalvage.ALL_SYNCED)))
         .contains(last.getFileName().toString());
     assertKeeps(ENTRIES - 1);
   }
@@ -178,7 +180,7 @@ class LogSalvageTest {
       first = begin <= synced ? begin : first;
     }
 
-    assertThat(salvage().run(LogSalvage.ALL_SYNCED).reason())
+    assertThat(reasonOf(salvage().run(LogSalvage.ALL_SYNCED)))
         .contains("an fsync failed after entry");
     assertKeeps(first - 1);
   }
@@ -189,7 +191,7 @@ class LogSalvageTest {
     List<Path> segments = segments();
     long first = SegmentName.parse(segments.get(2)).firstIndex();
     LogSalvage.Result result = salvage().run(first + 1);
-    assertThat(result.reason()).contains("an fsync failed after entry");
+    assertThat(reasonOf(result)).contains("an fsync failed after entry");
     assertThat(result.quarantined()).hasSize(segments.size() - 2);
     assertKeeps(first - 1);
   }
@@ -237,5 +239,9 @@ class LogSalvageTest {
         assertKeeps(first - 1);
       }
     }
+  }
+
+  private static String reasonOf(LogSalvage.Result result) {
+    return ((Failure) result.status()).message();
   }
 }
