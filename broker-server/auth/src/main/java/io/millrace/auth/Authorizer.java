@@ -2,6 +2,7 @@ package io.millrace.auth;
 
 import static java.util.Objects.requireNonNull;
 
+import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.millrace.auth.message.UserImage;
 import io.millrace.broker.common.Account;
 import io.millrace.broker.common.EventLog;
@@ -29,7 +30,11 @@ public final class Authorizer {
   private final Supplier<Users> users;
   private final EventLog events;
   private final LongSupplier clockMillis;
+
+  @GuardedBy("this")
   private long second;
+
+  @GuardedBy("this")
   private long denialsInSecond;
 
   public Authorizer(

@@ -1,5 +1,6 @@
 package io.millrace.auth;
 
+import com.google.errorprone.annotations.concurrent.GuardedBy;
 import java.net.InetAddress;
 import java.util.Iterator;
 import java.util.LinkedHashMap;
@@ -29,6 +30,7 @@ final class LoginLimiter {
   private final LongSupplier clockMillis;
 
   /** Oldest first. */
+  @GuardedBy("this")
   private final Map<Key, Count> counts = new LinkedHashMap<>();
 
   LoginLimiter(int maxFailures, LongSupplier clockMillis) {
@@ -50,10 +52,12 @@ final class LoginLimiter {
     }
   }
 
+  @GuardedBy("this")
   private Count count(Key key) {
     return counts.getOrDefault(key, new Count(clockMillis.getAsLong(), 0));
   }
 
+  @GuardedBy("this")
   private void expire() {
     long cutoff = clockMillis.getAsLong() - WINDOW_MILLIS;
     Iterator<Count> oldest = counts.values().iterator();

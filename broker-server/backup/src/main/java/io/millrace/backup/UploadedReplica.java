@@ -2,6 +2,7 @@ package io.millrace.backup;
 
 import static java.util.Objects.requireNonNull;
 
+import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.millrace.backup.message.CapturedReplica;
 import io.millrace.backup.message.RestoreProgress;
 import io.millrace.broker.api.RequestLimits;
@@ -77,8 +78,10 @@ public final class UploadedReplica {
   private final RestoredPartition conversion;
 
   /** Null unless the upload is in progress. */
+  @GuardedBy("this")
   private @Nullable PartitionLog log;
 
+  @GuardedBy("this")
   private long unsyncedBytes;
 
   UploadedReplica(
@@ -128,6 +131,7 @@ public final class UploadedReplica {
         .build();
   }
 
+  @GuardedBy("this")
   private void open(long firstOffset) throws IOException {
     if (log == null) {
       disk.createDirectory(directory);
@@ -142,6 +146,7 @@ public final class UploadedReplica {
   }
 
   /** Segments end where they did, because retention deletes whole segments. */
+  @GuardedBy("this")
   private void writeEntries(long firstIndex, boolean newSegment, ByteBuffer batches)
       throws IOException {
     List<BatchEntry> entries = new ArrayList<>();
@@ -178,6 +183,7 @@ public final class UploadedReplica {
     }
   }
 
+  @GuardedBy("this")
   private void complete(long index) throws IOException {
     // A state that exceeds this could not be loaded, and fails to parse instead.
     int maxStateBytes = (int) Math.min(1 << 30, Platform.current().maxHeapBytes() / 8);
@@ -217,6 +223,7 @@ public final class UploadedReplica {
     checkpoints.copyNewest();
   }
 
+  @GuardedBy("this")
   private void installCompacted(CompactedFooter footer) throws IOException {
     write(compactedUpload, footer.getInfo().getBytes(), CompactedFile.encode(footer));
     disk.rename(compactedUpload, directory.resolve(CompactedFile.NAME));
@@ -240,6 +247,7 @@ public final class UploadedReplica {
   }
 
   /** Call this only once the upload has begun. */
+  @GuardedBy("this")
   private PartitionLog log() {
     return requireNonNull(log);
   }

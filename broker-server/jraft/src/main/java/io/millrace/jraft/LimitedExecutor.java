@@ -1,5 +1,6 @@
 package io.millrace.jraft;
 
+import com.google.errorprone.annotations.concurrent.GuardedBy;
 import java.util.ArrayDeque;
 import java.util.Queue;
 import java.util.concurrent.Executor;
@@ -11,7 +12,11 @@ import java.util.concurrent.Executor;
 final class LimitedExecutor implements Executor {
 
   private final Executor delegate;
+
+  @GuardedBy("this")
   private final Queue<Runnable> waiting = new ArrayDeque<>();
+
+  @GuardedBy("this")
   private int permits;
 
   LimitedExecutor(Executor delegate, int limit) {

@@ -3,6 +3,7 @@ package io.millrace.embedded;
 import static java.util.Objects.requireNonNull;
 
 import com.alipay.sofa.jraft.Node;
+import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.millrace.auth.AdminFile;
 import io.millrace.auth.Users;
 import io.millrace.broker.Broker;
@@ -255,7 +256,10 @@ public final class EmbeddedCluster implements AutoCloseable {
 
   private String clusterId = "embedded-" + UUID.randomUUID();
   private final Map<Integer, Broker> brokers = new TreeMap<>();
+
+  @GuardedBy("this")
   private final List<String> fatalErrors = new ArrayList<>();
+
   private final Map<Integer, PowerLossDisk> localDisks = new TreeMap<>();
   private final StablePorts ports = new StablePorts();
   private int powerLosses;

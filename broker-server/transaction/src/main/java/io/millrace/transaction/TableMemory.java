@@ -1,5 +1,6 @@
 package io.millrace.transaction;
 
+import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.millrace.broker.limit.LimitExceededException;
 import io.millrace.broker.limit.Quota;
 import io.millrace.broker.partition.message.GroupCommand;
@@ -25,7 +26,11 @@ final class TableMemory {
   private final Quota transactions;
   private final Quota offsets;
   private final String topicAccount;
+
+  @GuardedBy("this")
   private final Map<Payer, Long> charged = new HashMap<>();
+
+  @GuardedBy("this")
   private boolean closed;
 
   TableMemory(Quota transactions, Quota offsets, String topic) {

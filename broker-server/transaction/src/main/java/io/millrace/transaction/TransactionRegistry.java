@@ -5,6 +5,7 @@ import static io.millrace.protocol.message.TransactionPhase.TRANSACTION_COMMITTE
 import static io.millrace.protocol.message.TransactionPhase.TRANSACTION_COMMITTING;
 import static io.millrace.protocol.message.TransactionPhase.TRANSACTION_OPEN;
 
+import com.google.errorprone.annotations.concurrent.GuardedBy;
 import com.google.protobuf.ByteString;
 import com.google.protobuf.InvalidProtocolBufferException;
 import com.google.protobuf.Parser;
@@ -49,8 +50,13 @@ public final class TransactionRegistry implements SecondStateMachine {
   private static final long PREPAID_BYTES = 4 * TOPIC_BYTES;
 
   private final NavigableMap<String, TransactionState> byId = new ConcurrentSkipListMap<>();
+
+  @GuardedBy("this")
   private final NavigableMap<Long, TransactionState> unfinishedByNumber = new TreeMap<>();
+
   private final Quota memory;
+
+  @GuardedBy("this")
   private long index;
 
   /** Creates an empty registry that charges each id to its owner. */
@@ -83,6 +89,7 @@ public final class TransactionRegistry implements SecondStateMachine {
     return entry.toBuilder().setVersion(index).setNumber(opens ? index : entry.getNumber()).build();
   }
 
+  @GuardedBy("this")
   private void add(TransactionState state) {
     byId.put(state.getId(), state);
     if (isUnfinished(state)) {
@@ -91,6 +98,7 @@ public final class TransactionRegistry implements SecondStateMachine {
     memory.charge(state.getOwner(), bytes(state));
   }
 
+  @GuardedBy("this")
   private void discharge(TransactionState state) {
     unfinishedByNumber.remove(state.getNumber());
     memory.charge(state.getOwner(), -bytes(state));

@@ -2,6 +2,7 @@ package io.millrace.transaction;
 
 import static java.util.Objects.requireNonNull;
 
+import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.millrace.broker.limit.Quota;
 import io.millrace.broker.log.AbortedOffsets;
 import io.millrace.broker.partition.message.GroupCommand;
@@ -83,13 +84,21 @@ final class TransactionTable {
   }
 
   private final Consumer<List<GroupCommand>> storeOffsets;
+
+  @GuardedBy("this")
   private final Map<Long, Open> openByProducer = new TreeMap<>();
 
+  @GuardedBy("this")
   private final Map<String, List<StagedCommit>> stagedByGroup = new TreeMap<>();
 
+  @GuardedBy("this")
   private final Set<Enlistment> enlistments = new LinkedHashSet<>();
+
   private final OffsetRanges aborted = new OffsetRanges();
+
+  @GuardedBy("this")
   private final Map<String, Long> abortedBytesByOwner = new TreeMap<>();
+
   private final TableMemory memory;
   private volatile long firstOpenOffset = Long.MAX_VALUE;
 
@@ -161,11 +170,13 @@ final class TransactionTable {
     return needed;
   }
 
+  @GuardedBy("this")
   private @Nullable Open find(long producerId, int epoch) {
     Open open = openByProducer.get(producerId);
     return open != null && open.begin.getProducer().getEpoch() == epoch ? open : null;
   }
 
+  @GuardedBy("this")
   private @Nullable Open find(TransactionRef transaction) {
     Open open = find(transaction.getProducerId(), transaction.getEpoch());
     long number = transaction.getNumber();
@@ -186,6 +197,7 @@ final class TransactionTable {
     }
   }
 
+  @GuardedBy("this")
   private void begin(Begin begin) {
     long producerId = begin.getProducer().getId();
     Open current = openByProducer.get(producerId);
@@ -202,6 +214,7 @@ final class TransactionTable {
     add(open);
   }
 
+  @GuardedBy("this")
   private void add(Open open) {
     openByProducer.put(open.begin.getProducer().getId(), open);
     memory.charge(open.begin.getOwner(), open.bytes());
@@ -222,6 +235,7 @@ final class TransactionTable {
     firstOpenOffset = Math.min(firstOpenOffset, baseOffset);
   }
 
+  @GuardedBy("this")
   private void end(TransactionMarker marker) {
     Open open = openByProducer.get(marker.getProducerId());
     if (open != null && open.begin.getNumber() == marker.getNumber()) {
@@ -230,6 +244,7 @@ final class TransactionTable {
   }
 
   /** The last stable offset moves last, so a reader that sees it also sees what is aborted. */
+  @GuardedBy("this")
   private void close(Open open, boolean commit) {
     if (!commit) {
       aborted.addAll(open.offsets);
@@ -256,6 +271,7 @@ final class TransactionTable {
    * Charges the growth of the aborted ranges to an owner. When they shrink, all owners get a refund
    * in proportion, because a range does not record whose it is.
    */
+  @GuardedBy("this")
   private void chargeAborted(String owner) {
     long paid = paidForAborted();
     if (aborted.bytes() < paid) {
@@ -265,10 +281,12 @@ final class TransactionTable {
     addAbortedBytes(owner, aborted.bytes() - paidForAborted());
   }
 
+  @GuardedBy("this")
   private long paidForAborted() {
     return abortedBytesByOwner.values().stream().mapToLong(Long::longValue).sum();
   }
 
+  @GuardedBy("this")
   private void addAbortedBytes(String owner, long bytes) {
     memory.charge(owner, bytes);
     abortedBytesByOwner.merge(owner, bytes, Long::sum);
@@ -317,6 +335,7 @@ final class TransactionTable {
    * rewind, which is what Kafka clients commit, replaces all progress. Once it is stored, it also
    * cancels the offsets that were staged before it, which would otherwise overwrite it later.
    */
+  @GuardedBy("this")
   private void settleOffsets(String group, long number, boolean commit) {
     List<StagedCommit> all = stagedByGroup.get(group);
     List<GroupCommand> committed = new ArrayList<>();
@@ -337,6 +356,7 @@ final class TransactionTable {
     unstage(group, staged -> staged.getNumber() == number);
   }
 
+  @GuardedBy("this")
   private void stage(StagedCommit staged) {
     stagedByGroup
         .computeIfAbsent(staged.getCommand().getGroup(), group -> new ArrayList<>())
@@ -344,6 +364,7 @@ final class TransactionTable {
     memory.charge(staged);
   }
 
+  @GuardedBy("this")
   private void unstage(String group, Predicate<StagedCommit> which) {
     List<StagedCommit> all = stagedByGroup.get(group);
     if (all != null) {

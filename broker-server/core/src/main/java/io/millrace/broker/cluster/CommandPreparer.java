@@ -1,5 +1,6 @@
 package io.millrace.broker.cluster;
 
+import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.millrace.broker.cluster.message.AlterTopic;
 import io.millrace.broker.cluster.message.CreateTopic;
 import io.millrace.broker.cluster.message.DeleteTopic;
@@ -40,6 +41,7 @@ final class CommandPreparer {
   private final MetadataLimits limits;
 
   /** Uncommitted placements, so that concurrently created topics are spread out too. */
+  @GuardedBy("this")
   private final Map<UUID, List<List<Integer>>> inFlight = new HashMap<>();
 
   CommandPreparer(MetadataRaftGroup group, BrokerLiveness liveness, LeaderDirectory leaders) {

@@ -1,5 +1,6 @@
 package io.millrace.broker.cluster;
 
+import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.millrace.broker.cluster.metadata.state.RaftGroupId;
 import io.millrace.broker.common.Scheduler;
 import io.millrace.protocol.message.LeaderAnnouncement;
@@ -35,10 +36,19 @@ public final class LeaderAnnouncer implements LeaderDirectory.Listener, AutoClos
   private final Sender sender;
   private final Scheduler scheduler;
 
+  @GuardedBy("this")
   private final TreeMap<RaftGroupId, Long> gained = new TreeMap<>();
+
+  @GuardedBy("this")
   private boolean lost;
+
+  @GuardedBy("this")
   private Scheduler.@Nullable Scheduled flush;
+
+  @GuardedBy("this")
   private Scheduler.@Nullable Scheduled repeat;
+
+  @GuardedBy("this")
   private boolean closed;
 
   public LeaderAnnouncer(
@@ -94,6 +104,7 @@ public final class LeaderAnnouncer implements LeaderDirectory.Listener, AutoClos
     sendToAll(announcement);
   }
 
+  @GuardedBy("this")
   private LeaderAnnouncement gainedOnly() {
     LeaderAnnouncement.Builder announcement = LeaderAnnouncement.newBuilder().setBrokerId(self);
     gained.forEach((key, term) -> announcement.addLed(LeaderDirectory.toMessage(key, term)));

@@ -1,5 +1,6 @@
 package io.millrace.broker.cluster;
 
+import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.millrace.broker.cluster.metadata.state.MetadataState;
 import io.millrace.broker.cluster.metadata.state.RaftGroupId;
 import io.millrace.broker.cluster.metadata.state.TopicEntry;
@@ -66,8 +67,12 @@ public final class LeaderDirectory {
   /** The number of entries that name each broker. It has no zeros. */
   private final Map<Integer, Integer> entriesByBroker = new ConcurrentHashMap<>();
 
+  @GuardedBy("this")
   private final TreeMap<RaftGroupId, Long> local = new TreeMap<>();
+
   private final List<Listener> listeners = new CopyOnWriteArrayList<>();
+
+  @GuardedBy("this")
   private Set<UUID> previouslyMissing = Set.of();
 
   public LeaderDirectory(int localBrokerId) {
@@ -157,6 +162,7 @@ public final class LeaderDirectory {
     }
   }
 
+  @GuardedBy("this")
   private boolean put(RaftGroupId key, int broker, long term) {
     Entry known = entries.get(key);
     if (known != null && known.term() > term) {
@@ -183,6 +189,7 @@ public final class LeaderDirectory {
     return !entry.equals(known);
   }
 
+  @GuardedBy("this")
   private boolean remove(RaftGroupId key, int broker) {
     Entry known = entries.get(key);
     if (known == null || known.broker() != broker || !known.leads()) {

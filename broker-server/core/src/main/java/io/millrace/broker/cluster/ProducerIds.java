@@ -1,5 +1,6 @@
 package io.millrace.broker.cluster;
 
+import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.millrace.broker.cluster.message.MetadataResult;
 import io.millrace.broker.cluster.message.ProducerIdBlock;
 import io.millrace.broker.cluster.metadata.MetadataCommands;
@@ -47,9 +48,17 @@ public final class ProducerIds {
 
   private final int self;
   private final MetadataService metadata;
+
+  @GuardedBy("this")
   private final Queue<CompletableFuture<Long>> waiting = new ArrayDeque<>();
+
+  @GuardedBy("this")
   private long next;
+
+  @GuardedBy("this")
   private long end;
+
+  @GuardedBy("this")
   private boolean fetching;
 
   public ProducerIds(int localBrokerId, MetadataService metadata) {

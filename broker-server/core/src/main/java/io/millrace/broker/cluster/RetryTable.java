@@ -1,5 +1,6 @@
 package io.millrace.broker.cluster;
 
+import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.millrace.broker.cluster.metadata.state.ReplicaId;
 import io.millrace.broker.common.Backoff;
 import java.util.Collection;
@@ -14,6 +15,7 @@ final class RetryTable {
 
   private record Retry(int count, Backoff backoff, long retryAtMillis, String reason) {}
 
+  @GuardedBy("this")
   private final Map<ReplicaId, Retry> retries = new TreeMap<>();
 
   synchronized void failed(ReplicaId id, String reason, long nowMillis) {

@@ -1,5 +1,6 @@
 package io.millrace.broker.common;
 
+import com.google.errorprone.annotations.concurrent.GuardedBy;
 import java.util.ArrayDeque;
 import java.util.Comparator;
 import java.util.Deque;
@@ -47,7 +48,9 @@ public final class EventLog {
    */
   public record Event(long timeMillis, Kind kind, String message) {}
 
+  @GuardedBy("this")
   private final Map<Kind, Deque<Event>> events = new EnumMap<>(Kind.class);
+
   private final LongSupplier wallMillis;
 
   public EventLog(LongSupplier wallMillis) {

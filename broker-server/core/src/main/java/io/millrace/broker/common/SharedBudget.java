@@ -1,5 +1,6 @@
 package io.millrace.broker.common;
 
+import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.micrometer.core.instrument.MeterRegistry;
 import java.util.HashMap;
 import java.util.List;
@@ -36,6 +37,7 @@ public final class SharedBudget {
   private final double share;
 
   /** Has no entry for an account that holds nothing. */
+  @GuardedBy("this")
   private final Map<Account, Long> held = new HashMap<>();
 
   /** Creates an empty budget in which an account may hold half of what the others have left. */

@@ -1,5 +1,6 @@
 package io.millrace.broker.credentials;
 
+import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.millrace.broker.config.BrokerConfig;
 import io.millrace.broker.config.ConfigException;
 import io.millrace.broker.config.TlsFiles;
@@ -47,6 +48,8 @@ public final class ServerTls {
   private final @Nullable Path issuers;
   private volatile SslContext context;
   private volatile Certificates current;
+
+  @GuardedBy("this")
   private String lastError = "";
 
   ServerTls(TlsFiles files, @Nullable Path issuers, Instant now) throws IOException {

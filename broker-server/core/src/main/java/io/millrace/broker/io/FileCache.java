@@ -2,6 +2,7 @@ package io.millrace.broker.io;
 
 import static java.util.Objects.requireNonNull;
 
+import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.millrace.broker.common.Platform;
 import java.io.IOException;
 import java.nio.ByteBuffer;
@@ -44,8 +45,14 @@ public final class FileCache {
   private final Disk disk;
   private final int maxIdle;
   private final long maxIdleInProcess;
+
+  @GuardedBy("this")
   private final Set<Handle> idle = new LinkedHashSet<>();
+
+  @GuardedBy("this")
   private final Set<Handle> open = new LinkedHashSet<>();
+
+  @GuardedBy("this")
   private boolean closed;
 
   public FileCache(Disk disk, int maxIdle) {
@@ -77,9 +84,15 @@ public final class FileCache {
   public final class Handle {
 
     private final Path path;
-    private @Nullable DiskFile file;
+    private @Nullable DiskFile file; // Guarded by the cache's lock.
+
+    @GuardedBy("FileCache.this")
     private int references;
+
+    @GuardedBy("FileCache.this")
     private boolean pinned;
+
+    @GuardedBy("FileCache.this")
     private boolean retired;
 
     private Handle(Path path) {
@@ -167,6 +180,7 @@ public final class FileCache {
       run(DiskFile::sync);
     }
 
+    @GuardedBy("FileCache.this")
     private DiskFile ensureOpen(boolean create) throws IOException {
       if (file == null) {
         if (closed) {
@@ -175,40 +189,43 @@ public final class FileCache {
         file = disk.open(path, create);
         open.add(this);
       }
-      endIdle();
+      endIdle(this);
       return file;
     }
 
+    @GuardedBy("FileCache.this")
     private void evictIfUnused() {
       if (file == null || pinned || references > 0) {
         return;
       }
       if (retired) {
-        close();
+        close(this);
       } else if (idle.add(this)) {
         long idleInProcess = IDLE_IN_PROCESS.incrementAndGet();
         if (idle.size() > maxIdle || idleInProcess > maxIdleInProcess) {
-          idle.iterator().next().close();
+          close(idle.iterator().next());
         }
       }
     }
+  }
 
-    private void endIdle() {
-      if (idle.remove(this)) {
-        IDLE_IN_PROCESS.decrementAndGet();
-      }
+  @GuardedBy("this")
+  private void endIdle(Handle handle) {
+    if (idle.remove(handle)) {
+      IDLE_IN_PROCESS.decrementAndGet();
     }
+  }
 
-    private void close() {
-      endIdle();
-      open.remove(this);
-      try {
-        requireNonNull(file).close();
-      } catch (IOException e) {
-        // Durability comes from fsync, so a failed close loses only the descriptor.
-        LOG.warn("Failed to close {}", path, e);
-      }
-      file = null;
+  @GuardedBy("this")
+  private void close(Handle handle) {
+    endIdle(handle);
+    open.remove(handle);
+    try {
+      requireNonNull(handle.file).close();
+    } catch (IOException e) {
+      // Durability comes from fsync, so a failed close loses only the descriptor.
+      LOG.warn("Failed to close {}", handle.path, e);
     }
+    handle.file = null;
   }
 }

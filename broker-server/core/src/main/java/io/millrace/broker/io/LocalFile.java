@@ -1,5 +1,6 @@
 package io.millrace.broker.io;
 
+import com.google.errorprone.annotations.concurrent.GuardedBy;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.nio.channels.ClosedByInterruptException;
@@ -30,6 +31,8 @@ final class LocalFile implements DiskFile {
   private final @Nullable Object fileKey;
   private final BadBlockReader blocks;
   private volatile FileChannel channel;
+
+  @GuardedBy("this")
   private boolean closed;
 
   LocalFile(Path path, boolean create, boolean writable) throws IOException {

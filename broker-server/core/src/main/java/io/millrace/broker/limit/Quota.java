@@ -1,5 +1,6 @@
 package io.millrace.broker.limit;
 
+import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.micrometer.core.instrument.MeterRegistry;
 import io.millrace.broker.common.Account;
 import io.millrace.broker.common.Meters;
@@ -72,8 +73,10 @@ public final class Quota {
   private final AtomicLong rejectedBytes;
 
   /** The bytes that were charged through this view, by owner. They move with the leadership. */
+  @GuardedBy("budget")
   private final Map<String, Long> charged = new HashMap<>();
 
+  @GuardedBy("budget")
   private int leader = THIS_BROKER;
 
   /** Creates a quota for state that only one broker at a time accepts. */

@@ -1,5 +1,6 @@
 package io.millrace.broker.log;
 
+import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.millrace.broker.common.Platform;
 import io.millrace.broker.io.PendingIo;
 import io.millrace.broker.log.segment.LogSegment;
@@ -155,6 +156,7 @@ final class LogSyncer {
       }
     }
 
+    @GuardedBy("state.syncLock")
     private void advance() throws LogFailedException {
       try {
         advanceTo(view);

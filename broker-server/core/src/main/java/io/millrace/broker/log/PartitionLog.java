@@ -1,5 +1,6 @@
 package io.millrace.broker.log;
 
+import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.millrace.broker.io.Disk;
 import io.millrace.broker.io.PendingIo;
 import io.millrace.broker.io.Quarantine;
@@ -45,7 +46,10 @@ import org.jspecify.annotations.Nullable;
 public final class PartitionLog implements ReadableLog, AutoCloseable {
 
   private final LogState state;
+
+  @GuardedBy("state.appendLock")
   private final LogAppender appender;
+
   private final LogSyncer syncer;
   private final LogReader reader = new LogReader();
   private final IndexRepair indexes;
@@ -497,6 +501,7 @@ public final class PartitionLog implements ReadableLog, AutoCloseable {
     }
   }
 
+  @GuardedBy("state.syncLock")
   private void syncActiveSegment() throws LogFailedException {
     syncer.syncJournaledEntries();
     try {

@@ -1,5 +1,6 @@
 package io.millrace.broker.monitor;
 
+import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.micrometer.core.instrument.MeterRegistry;
 import io.millrace.broker.common.Meters;
 import java.util.ArrayList;
@@ -12,8 +13,13 @@ import java.util.List;
 public final class Sampler {
 
   private final MeterRegistry registry;
+
+  @GuardedBy("this")
   private final List<SampledMetric> metrics = new ArrayList<>();
+
+  @GuardedBy("this")
   private final List<Runnable> sources = new ArrayList<>();
+
   private volatile int omitted;
 
   public Sampler(MeterRegistry registry) {

@@ -1,5 +1,6 @@
 package io.millrace.broker.net;
 
+import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.micrometer.core.instrument.MeterRegistry;
 import io.millrace.broker.common.Account;
 import io.millrace.broker.common.ByteBudget;
@@ -24,9 +25,12 @@ import java.util.Map;
 final class FrameBudget {
 
   private final ByteBudget budget;
+
+  @GuardedBy("this")
   private final Deque<Grant> waiting = new ArrayDeque<>();
 
   /** Has no entry for an account that holds nothing. */
+  @GuardedBy("this")
   private final Map<Account, Long> held = new HashMap<>();
 
   FrameBudget(long limit) {
@@ -39,7 +43,7 @@ final class FrameBudget {
     private final Account account;
     private final long bytes;
     private final Runnable onGranted;
-    private State state = State.WAITING;
+    private State state = State.WAITING; // Guarded by the budget's lock.
 
     private Grant(Account account, long bytes, Runnable onGranted) {
       this.account = account;
@@ -98,6 +102,7 @@ final class FrameBudget {
     granted.forEach(grant -> grant.onGranted.run());
   }
 
+  @GuardedBy("this")
   private List<Grant> grantWaiting() {
     List<Grant> granted = new ArrayList<>();
     for (Iterator<Grant> queue = waiting.iterator(); queue.hasNext(); ) {
@@ -116,6 +121,7 @@ final class FrameBudget {
     return granted;
   }
 
+  @GuardedBy("this")
   private boolean exceedsShare(Grant grant) {
     Long bytes = held.get(grant.account);
     return !grant.account.administrator() && bytes != null && bytes + grant.bytes > limit() / 2;

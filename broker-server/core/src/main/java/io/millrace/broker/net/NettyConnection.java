@@ -2,6 +2,7 @@ package io.millrace.broker.net;
 
 import static java.util.Objects.requireNonNull;
 
+import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.millrace.broker.api.Connection;
 import io.millrace.broker.common.Account;
 import io.millrace.broker.common.FatalErrorHandler;
@@ -90,7 +91,10 @@ final class NettyConnection implements Connection {
   private volatile int pauseReasons;
   private volatile boolean receiving;
   private volatile int inFlightRequests;
+
+  @GuardedBy("this")
   private @Nullable Set<Runnable> closeActions = new LinkedHashSet<>();
+
   private Transport transport = Transport.PLAINTEXT;
   private @Nullable PeerTranscript challenge;
   private long throttleMillis;

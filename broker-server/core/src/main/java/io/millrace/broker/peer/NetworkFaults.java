@@ -1,5 +1,6 @@
 package io.millrace.broker.peer;
 
+import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.millrace.broker.common.Platform;
 import java.util.Collections;
 import java.util.Locale;
@@ -81,6 +82,8 @@ public final class NetworkFaults {
   private volatile boolean isolatedFromAll;
   private volatile long clockSkewMillis;
   private volatile long inboundBytesPerSecond;
+
+  @GuardedBy("this")
   private long inboundBusyUntilNanos;
 
   public NetworkFaults() {

@@ -1,5 +1,6 @@
 package io.millrace.broker.peer;
 
+import com.google.errorprone.annotations.concurrent.GuardedBy;
 import java.util.HashMap;
 import java.util.Map;
 import java.util.function.LongSupplier;
@@ -55,12 +56,18 @@ final class SaturatedUplinks {
 
   private final int self;
   private final LongSupplier nowMillis;
+
+  @GuardedBy("this")
   private final Map<Integer, Boolean> reports = new HashMap<>();
 
   /** For how long a queue has been standing on the connection to each peer. */
+  @GuardedBy("this")
   private final Map<Integer, Long> queuedMillis = new HashMap<>();
 
+  @GuardedBy("this")
   private long reportMillis = MIN_REPORT_MILLIS;
+
+  @GuardedBy("this")
   private long saturatedUntilMillis = Long.MIN_VALUE;
 
   /**
@@ -68,6 +75,7 @@ final class SaturatedUplinks {
    * longer. Otherwise, a periodic bulk load would soon make all brokers count as saturated all the
    * time.
    */
+  @GuardedBy("this")
   private boolean handedOver;
 
   SaturatedUplinks(int self, LongSupplier nowMillis) {
@@ -110,6 +118,7 @@ final class SaturatedUplinks {
     }
   }
 
+  @GuardedBy("this")
   private boolean severalQueuesHaveStood(long millis) {
     return queuedMillis.values().stream().filter(queued -> queued >= millis).count() > 1;
   }

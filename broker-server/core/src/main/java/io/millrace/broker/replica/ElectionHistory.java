@@ -3,6 +3,7 @@ package io.millrace.broker.replica;
 import com.alipay.sofa.jraft.entity.LogId;
 import com.alipay.sofa.jraft.rpc.RpcRequests.RequestVoteRequest;
 import com.alipay.sofa.jraft.rpc.RpcRequests.RequestVoteResponse;
+import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.millrace.broker.raft.transport.PeerIds;
 import io.millrace.jraft.NodeHooks;
 import io.millrace.protocol.message.ElectionStep;
@@ -22,7 +23,9 @@ public final class ElectionHistory {
 
   static final int MAX_STEPS = 32;
 
+  @GuardedBy("this")
   private final Deque<ElectionStep> steps = new ArrayDeque<>();
+
   private final LongSupplier wallMillis;
 
   ElectionHistory(LongSupplier wallMillis) {

@@ -1,5 +1,6 @@
 package io.millrace.broker.replica;
 
+import com.google.errorprone.annotations.concurrent.GuardedBy;
 import java.util.ArrayDeque;
 import java.util.Queue;
 import org.jspecify.annotations.Nullable;
@@ -11,8 +12,13 @@ import org.jspecify.annotations.Nullable;
  */
 final class ProposalGate {
 
+  @GuardedBy("this")
   private final Queue<Runnable> waiting = new ArrayDeque<>();
+
+  @GuardedBy("this")
   private int pauses;
+
+  @GuardedBy("this")
   private boolean draining;
 
   /** Makes a proposal now, or when the last pause ends. */

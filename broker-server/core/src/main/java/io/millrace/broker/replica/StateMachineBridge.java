@@ -9,6 +9,7 @@ import com.alipay.sofa.jraft.error.RaftError;
 import com.alipay.sofa.jraft.error.RaftException;
 import com.alipay.sofa.jraft.storage.snapshot.SnapshotReader;
 import com.alipay.sofa.jraft.storage.snapshot.SnapshotWriter;
+import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.millrace.broker.common.Mark;
 import io.millrace.broker.common.Probe;
 import io.millrace.broker.raft.ProposalCallback;
@@ -87,6 +88,7 @@ final class StateMachineBridge extends StateMachineAdapter {
     }
   }
 
+  @GuardedBy("this")
   private void applyAll(Iterator iterator) {
     Probe probe = Probe.current();
     String group = replica.spec().groupId();

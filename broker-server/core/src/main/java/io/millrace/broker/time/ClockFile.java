@@ -1,5 +1,6 @@
 package io.millrace.broker.time;
 
+import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.millrace.broker.common.Failure;
 import io.millrace.broker.datadir.ChecksummedProperties;
 import io.millrace.broker.datadir.DataLayout;
@@ -34,10 +35,16 @@ public final class ClockFile {
   private final boolean showedLongDowntime;
 
   /** The reading at startup or at the last attempt to save. */
+  @GuardedBy("this")
   private Reading last;
 
+  @GuardedBy("this")
   private boolean isSaved;
+
+  @GuardedBy("this")
   private boolean isFailing;
+
+  @GuardedBy("this")
   private boolean closed;
 
   /** Resumes a new clock from the file in a data directory. */

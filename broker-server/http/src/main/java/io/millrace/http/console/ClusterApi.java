@@ -2,6 +2,7 @@ package io.millrace.http.console;
 
 import static java.util.Objects.requireNonNull;
 
+import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.millrace.broker.time.ClusterClock;
 import io.millrace.client.admin.Admin;
 import io.millrace.client.internal.admin.Conversions;
@@ -99,15 +100,23 @@ final class ClusterApi {
   private volatile ClusterHealth health;
 
   /** A probe that is old enough for judging progress, or null just after a page was opened. */
+  @GuardedBy("this")
   private @Nullable ClusterHealth baseline;
 
+  @GuardedBy("this")
   private @Nullable ClusterHealth nextBaseline;
 
   @SuppressWarnings("NullAway.Init") // Set by the first probe.
+  @GuardedBy("this")
   private Deadline nextBaselineDue;
 
+  @GuardedBy("this")
   private @Nullable Cluster cached;
+
+  @GuardedBy("this")
   private Deadline cacheExpiry = Deadline.after(0);
+
+  @GuardedBy("this")
   private Deadline baselineExpiry = Deadline.after(0);
 
   ClusterApi(Admin admin, int localBroker, ClusterClock clock) {
@@ -185,6 +194,7 @@ final class ClusterApi {
             () -> new HttpException(404, "The partition does not exist, or you may not see it"));
   }
 
+  @GuardedBy("this")
   private Cluster cluster(long timeMillis) {
     Map<String, List<Partition>> partitions = new HashMap<>();
     for (RaftGroupView group : health.groups()) {
@@ -248,6 +258,7 @@ final class ClusterApi {
     return new Topic(topic.getName(), id, settings, topic.getDurability(), partitions);
   }
 
+  @GuardedBy("this")
   private Partition partition(RaftGroupView group) {
     boolean canJudgeProgress = baseline != null && health.hasBaselineFor(group);
     List<String> problems = canJudgeProgress ? health.problems(group) : health.faults(group);

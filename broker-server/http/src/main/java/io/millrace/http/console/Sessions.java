@@ -2,6 +2,7 @@ package io.millrace.http.console;
 
 import static java.util.Objects.requireNonNull;
 
+import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.millrace.auth.Authorizer;
 import io.millrace.auth.Principal;
 import io.millrace.broker.BrokerServices;
@@ -38,8 +39,10 @@ final class Sessions implements AutoCloseable {
   private final Semaphore redriving = new Semaphore(1);
 
   /** Least recently used first. A new password results in a new principal. */
+  @GuardedBy("this")
   private final Map<Principal, Session> sessions = new LinkedHashMap<>(MAX_SESSIONS, 0.75f, true);
 
+  @GuardedBy("this")
   private boolean closed;
 
   Sessions(BrokerServices broker, Authorizer authorizer) {

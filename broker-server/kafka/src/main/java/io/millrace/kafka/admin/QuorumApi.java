@@ -3,6 +3,7 @@ package io.millrace.kafka.admin;
 import static java.util.Objects.requireNonNull;
 import static java.util.concurrent.CompletableFuture.completedFuture;
 
+import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.millrace.auth.Permission;
 import io.millrace.broker.BrokerServices;
 import io.millrace.broker.cluster.metadata.state.MetadataState;
@@ -44,6 +45,7 @@ public final class QuorumApi {
   /**
    * Concurrent requests share one collection, because it makes every broker report all replicas.
    */
+  @GuardedBy("this")
   private CompletableFuture<Map<Integer, ReplicaStatus>> collection = completedFuture(Map.of());
 
   public QuorumApi(BrokerServices broker) {

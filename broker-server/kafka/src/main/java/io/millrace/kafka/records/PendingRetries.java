@@ -1,5 +1,6 @@
 package io.millrace.kafka.records;
 
+import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.millrace.broker.partition.state.BatchId;
 import io.millrace.broker.partition.state.Sequences;
 import java.util.LinkedHashMap;
@@ -25,6 +26,7 @@ final class PendingRetries {
   private record Key(long producerId, short epoch, int topicHash, int partition) {}
 
   /** The first sequence that each producer has to retry, oldest entry first. */
+  @GuardedBy("this")
   private final Map<Key, Integer> sequences = new LinkedHashMap<>();
 
   /** Records the result of a batch and returns the error to report for it. */

@@ -1,5 +1,6 @@
 package io.millrace.kafka.records;
 
+import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.millrace.broker.partition.state.BatchId;
 import io.millrace.broker.partition.state.Sequences;
 import java.util.LinkedHashMap;
@@ -39,6 +40,7 @@ final class UnknownProducers {
   }
 
   /** The first sequence of each producer's last rejected batch, oldest entry first. */
+  @GuardedBy("this")
   private final Map<Key, Integer> lastRejected = new LinkedHashMap<>();
 
   /** Records that a batch has failed, for any reason. */

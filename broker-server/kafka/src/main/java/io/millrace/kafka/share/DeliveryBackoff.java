@@ -1,5 +1,7 @@
 package io.millrace.kafka.share;
 
+import com.google.errorprone.annotations.concurrent.GuardedBy;
+
 /**
  * Slows down the deliveries to a member that fetches records here and never acknowledges them.
  *
@@ -29,11 +31,17 @@ final class DeliveryBackoff {
    */
   private static final int MAX_DOUBLINGS = 20;
 
+  @GuardedBy("this")
   private boolean awaitsAcknowledgement;
 
   // These describe the deliveries since the last acknowledgement.
+  @GuardedBy("this")
   private long firstExpiryMillis;
+
+  @GuardedBy("this")
   private long lastDeliveryMillis;
+
+  @GuardedBy("this")
   private int doublings;
 
   /** Returns whether the member may receive records now. */
@@ -62,6 +70,7 @@ final class DeliveryBackoff {
     awaitsAcknowledgement = false;
   }
 
+  @GuardedBy("this")
   private boolean isOverdue(long nowMillis) {
     return awaitsAcknowledgement && nowMillis >= firstExpiryMillis;
   }

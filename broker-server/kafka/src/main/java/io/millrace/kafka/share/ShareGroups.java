@@ -5,6 +5,7 @@ import static java.util.concurrent.CompletableFuture.completedFuture;
 import static org.apache.kafka.common.requests.ShareGroupHeartbeatRequest.JOIN_GROUP_MEMBER_EPOCH;
 import static org.apache.kafka.common.requests.ShareGroupHeartbeatRequest.LEAVE_GROUP_MEMBER_EPOCH;
 
+import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.millrace.auth.Permission;
 import io.millrace.broker.BrokerServices;
 import io.millrace.broker.cluster.CoordinatorRuntime;
@@ -105,9 +106,12 @@ public final class ShareGroups implements CoordinatorRuntime.Coordinator {
   private final Function<String, GroupSettings> settings;
 
   /** The members by group and id. A group without members has no entry. */
+  @GuardedBy("this")
   private final Map<String, Map<String, Member>> groups = new HashMap<>();
 
   private volatile boolean coordinating;
+
+  @GuardedBy("this")
   private long termStartMillis;
 
   /**
@@ -218,6 +222,7 @@ public final class ShareGroups implements CoordinatorRuntime.Coordinator {
    * beginning. The member would otherwise miss the records that were sent between two of its
    * heartbeats.
    */
+  @GuardedBy("this")
   private QueueSettings settingsOfNewQueue(String group, TopicEntry topic) {
     QueueSettings configured = settings.apply(group).queue();
     return membersOf(group).values().stream().anyMatch(member -> member.isOlderThan(topic))
@@ -233,6 +238,7 @@ public final class ShareGroups implements CoordinatorRuntime.Coordinator {
    * on with a new queue that silently lacks the old one's jobs and settings, such as key order. It
    * stays in the group until it leaves or expires, so that a repeated heartbeat fails too.
    */
+  @GuardedBy("this")
   private @Nullable QueueInfo checkedQueue(
       ShareGroupHeartbeatRequestData data, String topicName, MetadataState state) {
     QueueInfo queue = QueueApis.queueOf(state, data.groupId(), topicName);
@@ -336,6 +342,7 @@ public final class ShareGroups implements CoordinatorRuntime.Coordinator {
   }
 
   /** Charges a member to the memory of all groups. */
+  @GuardedBy("this")
   private Quota.Charge reserve(
       KafkaRequest<ShareGroupHeartbeatRequestData> request, @Nullable Member before, int topics) {
     String group = request.data().groupId();
@@ -355,6 +362,7 @@ public final class ShareGroups implements CoordinatorRuntime.Coordinator {
     }
   }
 
+  @GuardedBy("this")
   private Map<String, Member> membersOf(String group) {
     return groups.getOrDefault(group, Map.of());
   }

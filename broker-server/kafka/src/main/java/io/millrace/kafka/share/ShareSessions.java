@@ -1,5 +1,6 @@
 package io.millrace.kafka.share;
 
+import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.millrace.broker.api.Connection;
 import io.millrace.broker.cluster.metadata.state.TopicSettingsRules;
 import io.millrace.broker.common.Account;
@@ -55,8 +56,12 @@ final class ShareSessions {
     }
   }
 
+  @GuardedBy("this")
   private final Map<Key, Session> byKey = new HashMap<>();
+
+  @GuardedBy("this")
   private final Map<Long, Session> byConnection = new HashMap<>();
+
   private final SharedBudget budget;
 
   ShareSessions(SharedBudget budget) {
@@ -98,6 +103,7 @@ final class ShareSessions {
     return session.backoff;
   }
 
+  @GuardedBy("this")
   private Session require(Key key) {
     Session session = byKey.get(key);
     if (session == null) {
@@ -127,6 +133,7 @@ final class ShareSessions {
     return all;
   }
 
+  @GuardedBy("this")
   private void charge(Session session) {
     long bytes =
         session.partitions.size() <= FREE_TOPICS

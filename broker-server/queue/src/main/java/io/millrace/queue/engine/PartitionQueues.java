@@ -36,8 +36,7 @@ import org.jspecify.annotations.Nullable;
  * The queues of one replica. It applies their committed changes and, on the leader, keeps a {@link
  * Dispatcher} running for each queue that the metadata defines.
  *
- * <p>Thread-safe. The lock guards the replicated state. Dispatchers are managed on their own
- * thread.
+ * <p>Thread-safe. Dispatchers are managed on their own thread.
  */
 public final class PartitionQueues implements PartitionExtension {
 
@@ -58,7 +57,10 @@ public final class PartitionQueues implements PartitionExtension {
   final DedupFollower follower;
 
   private final QueueService service;
+
+  @GuardedBy("this")
   private final Quota.Charge memory;
+
   private final Runnable reconcile;
   private final Map<Long, Dispatcher> dispatchers = new ConcurrentHashMap<>();
 

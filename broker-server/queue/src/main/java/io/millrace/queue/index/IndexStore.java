@@ -2,6 +2,7 @@ package io.millrace.queue.index;
 
 import static java.util.Objects.requireNonNull;
 
+import com.google.errorprone.annotations.concurrent.GuardedBy;
 import java.io.IOException;
 import java.io.UncheckedIOException;
 import java.nio.ByteBuffer;
@@ -43,13 +44,23 @@ public final class IndexStore implements AutoCloseable {
   /** Indexing a record takes about as long as reading this many bytes more. */
   private static final int RECORD_COST_BYTES = 256;
 
+  @GuardedBy("this")
   private final Map<Long, Table> persistent = new TreeMap<>();
+
   private final Path directory;
   private final long memoryBytes;
   private @Nullable SortedRows database;
+
+  @GuardedBy("this")
   private long lastTableId;
+
+  @GuardedBy("this")
   private long unsavedBytes;
+
+  @GuardedBy("this")
   private boolean failed;
+
+  @GuardedBy("this")
   private boolean closed;
 
   private interface Operation<T> {
@@ -96,7 +107,9 @@ public final class IndexStore implements AutoCloseable {
   public synchronized void dropOthersAndFlush(Supplier<Stream<String>> names) {
     Set<Long> unused = new TreeSet<>(persistent.keySet());
     names.get().map(IndexStore::persistentId).forEach(unused::remove);
-    unused.stream().map(persistent::remove).toList().forEach(Table::close);
+    List<Table> dropped = new ArrayList<>();
+    unused.forEach(id -> dropped.add(persistent.remove(id)));
+    dropped.forEach(Table::close);
     if (database != null && unsavedBytes >= MAX_UNSAVED_BYTES) {
       unsavedBytes = 0;
       try {
@@ -218,6 +231,7 @@ public final class IndexStore implements AutoCloseable {
     }
   }
 
+  @GuardedBy("this")
   private void openOrCreate() throws IOException {
     try {
       database = open(/* erase= */ failed);
@@ -241,6 +255,7 @@ public final class IndexStore implements AutoCloseable {
   }
 
   /** Deletes the scratch tables of an earlier process, and finds its persistent ones. */
+  @GuardedBy("this")
   private void recoverTables() throws IOException {
     database().deleteRange(encode(0), encode(Long.MIN_VALUE));
     for (long id = nextStoredTable(Long.MIN_VALUE); id < 0; id = nextStoredTable(id + 1)) {
@@ -262,6 +277,7 @@ public final class IndexStore implements AutoCloseable {
     return found[0];
   }
 
+  @GuardedBy("this")
   private void discard(IOException cause) {
     LOG.warn("Discarding the queue index in {}: {}", directory, cause.toString());
     failed = true;
@@ -269,6 +285,7 @@ public final class IndexStore implements AutoCloseable {
     closeDatabase();
   }
 
+  @GuardedBy("this")
   private void closeDatabase() {
     if (database != null) {
       database.close();

@@ -1,5 +1,6 @@
 package io.millrace.client.metrics;
 
+import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.micrometer.core.instrument.FunctionCounter;
 import io.micrometer.core.instrument.Gauge;
 import io.micrometer.core.instrument.Meter;
@@ -48,6 +49,8 @@ public final class ClientMetrics extends Instrumentation implements AutoCloseabl
   private final Tags tags;
   private final Map<TimerKey, Timer> timers = new ConcurrentHashMap<>();
   private final Map<Owner, List<Supplier<ConsumerStats>>> members = new ConcurrentHashMap<>();
+
+  @GuardedBy("this")
   private final List<Meter> memberMeters = new ArrayList<>();
 
   /**
@@ -132,6 +135,7 @@ public final class ClientMetrics extends Instrumentation implements AutoCloseabl
             .register(registry));
   }
 
+  @GuardedBy("this")
   private void counter(
       Owner owner, String name, String help, ToDoubleFunction<ConsumerStats> value) {
     memberMeters.add(

@@ -1,5 +1,6 @@
 package io.millrace.client.producer;
 
+import com.google.errorprone.annotations.concurrent.GuardedBy;
 import java.security.SecureRandom;
 import java.util.UUID;
 
@@ -21,7 +22,10 @@ public final class MessageIds {
 
   private static final SecureRandom RANDOM = new SecureRandom();
 
+  @GuardedBy("MessageIds.class")
   private static long lastMillis;
+
+  @GuardedBy("MessageIds.class")
   private static int counter;
 
   private MessageIds() {}

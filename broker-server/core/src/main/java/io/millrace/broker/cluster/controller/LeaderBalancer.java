@@ -1,5 +1,6 @@
 package io.millrace.broker.cluster.controller;
 
+import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.millrace.broker.cluster.LeaderDirectory;
 import io.millrace.broker.cluster.metadata.MetadataRaftGroup;
 import io.millrace.broker.cluster.metadata.state.PartitionEntry;
@@ -49,12 +50,25 @@ public final class LeaderBalancer implements LeaderDirectory.Listener, AutoClose
   private final LeaderMover mover;
   private final Scheduler scheduler;
 
+  @GuardedBy("this")
   private final Map<RaftGroupId, Long> pausedUntil = new HashMap<>();
+
+  @GuardedBy("this")
   private LeaderBalancePlanner.@Nullable Move moving;
+
+  @GuardedBy("this")
   private long movingSince;
+
+  @GuardedBy("this")
   private long lastChange;
+
+  @GuardedBy("this")
   private boolean wasActive;
+
+  @GuardedBy("this")
   private boolean closed;
+
+  @GuardedBy("this")
   private Scheduler.@Nullable Scheduled tick;
 
   /**
@@ -129,6 +143,7 @@ public final class LeaderBalancer implements LeaderDirectory.Listener, AutoClose
     mover.move(next).whenComplete((result, failure) -> handleResult(next, result, failure));
   }
 
+  @GuardedBy("this")
   private LeaderBalancePlanner.@Nullable Move nextMove(long now) {
     if (!active.getAsBoolean()) {
       wasActive = false;
@@ -150,6 +165,7 @@ public final class LeaderBalancer implements LeaderDirectory.Listener, AutoClose
     return LeaderBalancePlanner.decide(candidates()).orElse(null);
   }
 
+  @GuardedBy("this")
   private List<LeaderBalancePlanner.Candidate> candidates() {
     List<LeaderBalancePlanner.Candidate> candidates = new ArrayList<>();
     IntPredicate canLead = memoize(reachable);
@@ -197,6 +213,7 @@ public final class LeaderBalancer implements LeaderDirectory.Listener, AutoClose
     }
   }
 
+  @GuardedBy("this")
   private void abandonTransfer(LeaderBalancePlanner.Move move, String reason) {
     LOG.info(
         "Failed to transfer leadership of {}: {}",

@@ -1,5 +1,6 @@
 package io.millrace.broker.cluster.metadata;
 
+import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.millrace.broker.cluster.message.MetadataCommand;
 import io.millrace.broker.cluster.metadata.state.BrokerEntry;
 import io.millrace.broker.cluster.metadata.state.MetadataPart;
@@ -36,6 +37,8 @@ public final class MetadataLimits {
   private record Counter(Limit limit, int broker) {}
 
   private final Supplier<MetadataState> committed;
+
+  @GuardedBy("this")
   private final Map<MetadataCommand, Map<Counter, Long>> reserved = new IdentityHashMap<>();
 
   public MetadataLimits(Supplier<MetadataState> committed) {
@@ -112,6 +115,7 @@ public final class MetadataLimits {
     };
   }
 
+  @GuardedBy("this")
   private long reserved(Counter counter) {
     return reserved.values().stream().mapToLong(growth -> growth.getOrDefault(counter, 0L)).sum();
   }

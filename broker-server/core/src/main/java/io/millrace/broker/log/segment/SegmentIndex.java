@@ -2,6 +2,7 @@ package io.millrace.broker.log.segment;
 
 import static java.util.Objects.requireNonNull;
 
+import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.millrace.broker.io.DiskFile;
 import io.millrace.broker.io.FileCache;
 import java.io.IOException;
@@ -28,10 +29,20 @@ public final class SegmentIndex {
 
   private final LogSegment segment;
   private final FileCache.Handle file;
+
+  @GuardedBy("this")
   private final ArrayList<IndexEntry> cached = new ArrayList<>();
+
+  @GuardedBy("this")
   private int firstCached;
+
+  @GuardedBy("this")
   private int flushedEntries;
+
+  @GuardedBy("this")
   private long slotSequence;
+
+  @GuardedBy("this")
   private boolean loaded;
 
   SegmentIndex(LogSegment segment, FileCache.Handle file) {
@@ -66,6 +77,7 @@ public final class SegmentIndex {
     initialize(keptEntries, slot);
   }
 
+  @GuardedBy("this")
   private void initialize(int entries, @Nullable RecoveryPointSlot slot) {
     cached.clear();
     firstCached = entries;
@@ -82,6 +94,7 @@ public final class SegmentIndex {
     cached.add(entry);
   }
 
+  @GuardedBy("this")
   private void evict(int entries) {
     cached.subList(0, entries).clear();
     firstCached += entries;
@@ -203,11 +216,18 @@ public final class SegmentIndex {
   }
 
   /** Validates the index of a closed segment on first use, so that startup need not. */
+  @GuardedBy("this")
   private int count() throws IOException {
-    return loaded ? firstCached + cached.size() : read(this::load);
+    if (!loaded) {
+      Summary stored = read(this::validate);
+      initialize(stored.entries(), stored.slot());
+    }
+    return firstCached + cached.size();
   }
 
-  private int load(DiskFile open) throws IOException {
+  private record Summary(int entries, @Nullable RecoveryPointSlot slot) {}
+
+  private Summary validate(DiskFile open) throws IOException {
     IndexFile stored = new IndexFile(open, segment.name());
     IndexEntry last = stored.entry(stored.count() - 1);
     if (last == null
@@ -215,8 +235,7 @@ public final class SegmentIndex {
         || !LogSegment.samePosition(last, segment.end())) {
       throw new CorruptIndexException(segment, "invalid header or end entry");
     }
-    initialize(stored.count(), stored.recoveryPoint());
-    return stored.count();
+    return new Summary(stored.count(), stored.recoveryPoint());
   }
 
   private <T> T read(FileCache.FileFunction<T> function) throws IOException {

@@ -525,6 +525,7 @@ public final class Sequencer {
     }
   }
 
+  @GuardedBy("stateLock")
   private void failBatch(Proposal.OfRecords records, Failure error, Callbacks callbacks) {
     List<Consumer<AppendResult>> waiting = new ArrayList<>(records.takeParked());
     Consumer<AppendResult> original = records.takeFirst();
@@ -620,6 +621,7 @@ public final class Sequencer {
   }
 
   /** Fails all proposals in flight with an unknown outcome. */
+  @GuardedBy("stateLock")
   private void abandonInFlight(String reason, Callbacks callbacks) {
     for (Proposal proposal : inFlight.all()) {
       inFlight.remove(proposal);
@@ -632,6 +634,7 @@ public final class Sequencer {
     clearPendingProducers(reason, callbacks);
   }
 
+  @GuardedBy("stateLock")
   private void clearPendingProducers(String reason, Callbacks callbacks) {
     for (Proposal.OfRecords records : producers.clearPending()) {
       if (!inFlight.contains(records)) {

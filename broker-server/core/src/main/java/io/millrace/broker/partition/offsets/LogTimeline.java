@@ -1,5 +1,6 @@
 package io.millrace.broker.partition.offsets;
 
+import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.millrace.broker.log.LogPrefix.SegmentStats;
 import java.util.List;
 
@@ -15,8 +16,13 @@ final class LogTimeline {
 
   private static final int CAPACITY = 512;
 
+  @GuardedBy("this")
   private final long[] offsets = new long[CAPACITY];
+
+  @GuardedBy("this")
   private final long[] times = new long[CAPACITY];
+
+  @GuardedBy("this")
   private int size;
 
   /** Adds a sample: the records from {@code offset} on were appended at or after this time. */
@@ -37,6 +43,7 @@ final class LogTimeline {
     size++;
   }
 
+  @GuardedBy("this")
   private void downsample() {
     int kept = 0;
     for (int i = 0; i < size; i++) {

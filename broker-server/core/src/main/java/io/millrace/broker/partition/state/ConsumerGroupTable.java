@@ -1,5 +1,6 @@
 package io.millrace.broker.partition.state;
 
+import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.millrace.broker.common.Failure;
 import io.millrace.broker.limit.Quota;
 import io.millrace.broker.partition.message.ClaimCommand;
@@ -54,6 +55,8 @@ public final class ConsumerGroupTable {
       new TreeSet<>(
           Comparator.comparingLong(Tombstone::fenceEpoch).thenComparing(Tombstone::group));
   private final Quota memory;
+
+  @GuardedBy("this")
   private boolean discarded;
 
   /** Creates an empty table that charges each group's heap usage to the group's owner. */

@@ -6,6 +6,7 @@ import com.alipay.sofa.jraft.core.NodeImpl;
 import com.alipay.sofa.jraft.entity.RaftOutter.SnapshotMeta;
 import com.alipay.sofa.jraft.error.RaftError;
 import com.alipay.sofa.jraft.storage.snapshot.SnapshotWriter;
+import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.millrace.broker.common.Platform;
 import io.millrace.broker.io.DiskLane;
 import io.millrace.broker.log.PartitionLog;
@@ -74,14 +75,22 @@ public final class PrefixTruncator {
   /** Whether the checkpoint for the truncation must not wait for its turn on the disk. */
   private volatile boolean urgent;
 
-  /** Held during disk I/O. It guards the fields below. */
+  /** Held during disk I/O. */
   private final ReentrantLock lock = new ReentrantLock();
 
+  @GuardedBy("lock")
   private boolean stopped;
+
+  @GuardedBy("lock")
   private DeleteDelay delay = new DeleteDelay(0, 0); // That of the latest check.
 
+  @GuardedBy("lock")
   private DiskLane.@Nullable Job deletion;
+
+  @GuardedBy("lock")
   private @Nullable IOException deletionFailure;
+
+  @GuardedBy("lock")
   private long bytesBeforeDeletionWasDue;
 
   public PrefixTruncator(
@@ -131,6 +140,7 @@ public final class PrefixTruncator {
     }
   }
 
+  @GuardedBy("lock")
   private void dropSegments(
       NodeImpl node, long logStartOffset, long maxIndexToDrop, Runnable onProgress)
       throws IOException {
@@ -167,6 +177,7 @@ public final class PrefixTruncator {
    *
    * @throws IOException if the previous attempt has failed
    */
+  @GuardedBy("lock")
   private long scheduleDeletion(Runnable onProgress) throws IOException {
     long untilDue = nanosUntilDeletion();
     if (untilDue == Long.MAX_VALUE) {
@@ -193,6 +204,7 @@ public final class PrefixTruncator {
    * A deletion stops waiting for its turn after twice the delay, or once the files have grown by
    * {@link DeleteDelay#maxWaitingBytes} since it was due. On a full disk, that is at once.
    */
+  @GuardedBy("lock")
   private boolean isDeletionOverdue() {
     long lateNanos = -nanosUntilDeletion();
     long grownBytes = Math.max(0, storedBytes() - bytesBeforeDeletionWasDue);
@@ -203,6 +215,7 @@ public final class PrefixTruncator {
     return log.prefix().recordBytes() + log.prefix().droppedBytes();
   }
 
+  @GuardedBy("lock")
   private long nanosUntilDeletion() {
     return log.prefix()
         .nanosUntilDeletion(delay.nanos(), delay.maxWaitingBytes(), delay.minNanos());

@@ -5,6 +5,7 @@ import static java.util.Objects.requireNonNull;
 import com.alipay.sofa.jraft.core.GatedReplicator;
 import com.alipay.sofa.jraft.rpc.RpcRequests.AppendEntriesRequest;
 import com.alipay.sofa.jraft.util.ThreadId;
+import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.millrace.broker.raft.flow.SendBudget.Priority;
 import java.util.function.BooleanSupplier;
 import java.util.function.LongSupplier;
@@ -45,22 +46,37 @@ public final class FollowerFlow implements SendBudget.Sender {
   private final GatedReplicator replicator;
   private final Leader leader;
   private final SendBudget budget;
+
+  @GuardedBy("this")
   private final CatchUpThrottle throttle;
+
   private final LongSupplier nowMillis;
 
   /** The priority of the current turn, until a request has used it. */
+  @GuardedBy("this")
   private @Nullable Priority turn;
 
   /** The priority of the request that is being read. */
+  @GuardedBy("this")
   private @Nullable Priority reading;
 
+  @GuardedBy("this")
   private long wantedIndex;
+
+  @GuardedBy("this")
   private long lastSentIndex;
+
+  @GuardedBy("this")
   private long bytesInFlight;
 
   // See isCommitOverdue.
+  @GuardedBy("this")
   private long sampledLastIndex;
+
+  @GuardedBy("this")
   private long nextSampleMillis = Long.MIN_VALUE;
+
+  @GuardedBy("this")
   private long overdueIndex;
 
   public FollowerFlow(
@@ -117,6 +133,7 @@ public final class FollowerFlow implements SendBudget.Sender {
    * Returns whether an entry has stayed uncommitted from one recheck to the next. The other
    * followers are then down or slow, so the commit may be waiting for this one.
    */
+  @GuardedBy("this")
   private boolean isCommitOverdue(long now) {
     if (now >= nextSampleMillis) {
       nextSampleMillis = now + SendBudget.RECHECK_MILLIS;

@@ -89,6 +89,7 @@ public final class SendBudget {
   @GuardedBy("this")
   private final Share commits = new Share(List.of(Priority.COMMIT));
 
+  @GuardedBy("this")
   private final Share catchUp = new CatchUpShare();
 
   @GuardedBy("this")
@@ -171,6 +172,7 @@ public final class SendBudget {
     return priority == Priority.COMMIT ? commits : catchUp;
   }
 
+  /** One part of the budget. Guarded by the budget's lock. */
   private class Share {
     private final List<Priority> order;
     long usedBytes;

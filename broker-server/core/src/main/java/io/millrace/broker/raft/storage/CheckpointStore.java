@@ -1,5 +1,6 @@
 package io.millrace.broker.raft.storage;
 
+import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.millrace.broker.io.AtomicFile;
 import io.millrace.broker.io.Disk;
 import io.millrace.broker.io.Quarantine;
@@ -44,13 +45,33 @@ public final class CheckpointStore {
   private final Disk disk;
   private final Path directory;
   private final List<Checkpoint> valid = new ArrayList<>();
+
+  @GuardedBy("this")
   private final List<CorruptFile> corruptFiles = new ArrayList<>();
+
+  @GuardedBy("this")
   private final long[] indexes = new long[NAMES.length];
+
+  @GuardedBy("this")
   private int nextGeneration;
 
-  private CheckpointStore(Disk disk, Path directory) {
+  private CheckpointStore(Disk disk, Path directory) throws IOException {
     this.disk = disk;
     this.directory = directory;
+    long newest = -1;
+    for (int generation = 0; generation < NAMES.length; generation++) {
+      Path path = directory.resolve(NAMES[generation]);
+      Checkpoint checkpoint = read(path);
+      if (checkpoint != null) {
+        valid.add(checkpoint);
+        indexes[generation] = checkpoint.getIndex();
+        if (checkpoint.getIndex() > newest) {
+          newest = checkpoint.getIndex();
+          nextGeneration = 1 - generation;
+        }
+      }
+    }
+    valid.sort(Comparator.comparingLong(Checkpoint::getIndex).reversed());
   }
 
   /**
@@ -59,22 +80,7 @@ public final class CheckpointStore {
    * @throws IOException if a file cannot be read or has a newer format
    */
   public static CheckpointStore open(Disk disk, Path directory) throws IOException {
-    CheckpointStore store = new CheckpointStore(disk, directory);
-    long newest = -1;
-    for (int generation = 0; generation < NAMES.length; generation++) {
-      Path path = directory.resolve(NAMES[generation]);
-      Checkpoint checkpoint = store.read(path);
-      if (checkpoint != null) {
-        store.valid.add(checkpoint);
-        store.indexes[generation] = checkpoint.getIndex();
-        if (checkpoint.getIndex() > newest) {
-          newest = checkpoint.getIndex();
-          store.nextGeneration = 1 - generation;
-        }
-      }
-    }
-    store.valid.sort(Comparator.comparingLong(Checkpoint::getIndex).reversed());
-    return store;
+    return new CheckpointStore(disk, directory);
   }
 
   /** Returns the paths of both generations, whether or not they exist. */
@@ -88,6 +94,7 @@ public final class CheckpointStore {
   }
 
   /** Returns the checkpoint in a file, or null if the file is missing or corrupt. */
+  @GuardedBy("this")
   private @Nullable Checkpoint read(Path path) throws IOException {
     ByteBuffer body = FileHeader.readBody(disk, path, MAGIC, FORMAT_VERSION);
     Checkpoint checkpoint = body == null ? null : ChecksummedRecord.read(body, Checkpoint.parser());

@@ -5,6 +5,7 @@ import com.alipay.sofa.jraft.conf.ConfigurationEntry;
 import com.alipay.sofa.jraft.entity.LogEntry;
 import com.alipay.sofa.jraft.entity.LogId;
 import com.alipay.sofa.jraft.entity.PeerId;
+import com.google.errorprone.annotations.concurrent.GuardedBy;
 import com.google.protobuf.InvalidProtocolBufferException;
 import io.millrace.broker.log.BatchEntry;
 import io.millrace.broker.raft.message.ConfigurationAt;
@@ -29,9 +30,11 @@ import org.jspecify.annotations.Nullable;
  */
 public final class ConfigurationHistory {
 
+  @GuardedBy("this")
   private final NavigableMap<Long, ConfigurationAt> byIndex = new TreeMap<>();
 
   /** Parsed once, because every timer of the group asks for them. */
+  @GuardedBy("this")
   private List<PeerId> newestPeers = List.of();
 
   public synchronized void add(ConfigurationAt entry) {
@@ -44,6 +47,7 @@ public final class ConfigurationHistory {
     parseNewestPeers();
   }
 
+  @GuardedBy("this")
   private void parseNewestPeers() {
     ConfigurationAt newest = newest();
     newestPeers =

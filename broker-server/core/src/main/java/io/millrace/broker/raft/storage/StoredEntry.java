@@ -6,6 +6,7 @@ import com.alipay.sofa.jraft.entity.EnumOutter.EntryType;
 import com.alipay.sofa.jraft.entity.LogEntry;
 import com.alipay.sofa.jraft.entity.LogId;
 import com.alipay.sofa.jraft.error.LogEntryCorruptedException;
+import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.millrace.broker.raft.message.ConfigurationAt;
 import java.nio.ByteBuffer;
 import org.jspecify.annotations.Nullable;
@@ -20,6 +21,8 @@ import org.jspecify.annotations.Nullable;
 final class StoredEntry extends LogEntry {
 
   private final SegmentLogStorage storage;
+
+  @GuardedBy("this")
   private @Nullable ByteBuffer data;
 
   StoredEntry(

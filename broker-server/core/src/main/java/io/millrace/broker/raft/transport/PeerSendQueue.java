@@ -96,6 +96,7 @@ final class PeerSendQueue {
   private final class SentFrame implements PeerNetwork.ResponseHandler {
 
     /** By the position of the request. An element is null once it has been invoked. */
+    @GuardedBy("this")
     private final @Nullable InvokeCallback[] waiting;
 
     @GuardedBy("this")

@@ -7,6 +7,7 @@ import com.alipay.sofa.jraft.core.SuspendedHeartbeats;
 import com.alipay.sofa.jraft.entity.PeerId;
 import com.alipay.sofa.jraft.rpc.RpcRequests.AppendEntriesRequest;
 import com.alipay.sofa.jraft.rpc.RpcRequests.AppendEntriesResponse;
+import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.millrace.broker.raft.election.ElectionPolicy;
 import java.util.ArrayList;
 import java.util.HashMap;
@@ -38,8 +39,13 @@ public final class QuiescentFollowers {
 
   private final IntToLongFunction steadyMillis;
   private final LongSupplier nowMillis;
+
+  @GuardedBy("this")
   private final Map<Integer, List<Follower>> byBroker = new HashMap<>();
+
   private final Set<String> campaigning = new HashSet<>();
+
+  @GuardedBy("this")
   private long lastCheckMillis;
 
   /** {@code steadyMillis} tells for how long neither a given broker nor this one has been away. */

@@ -1,6 +1,7 @@
 package io.millrace.broker.raft.transport;
 
 import com.alipay.sofa.jraft.error.RaftError;
+import com.google.errorprone.annotations.concurrent.GuardedBy;
 import com.google.protobuf.Message;
 import java.util.ArrayDeque;
 import java.util.LinkedHashSet;
@@ -26,12 +27,18 @@ final class RaftGroupInbox {
 
   final RaftMessageHandler handler;
   private final Executor pool;
+
+  @GuardedBy("this")
   private final Queue<Runnable> queue = new ArrayDeque<>();
+
+  @GuardedBy("this")
   private boolean running;
 
   /** The responders of the requests that the group is handling. */
+  @GuardedBy("this")
   private final Set<Consumer<Message>> unanswered = new LinkedHashSet<>();
 
+  @GuardedBy("this")
   private boolean closed;
 
   RaftGroupInbox(RaftMessageHandler handler, Executor pool) {

@@ -1,5 +1,6 @@
 package io.millrace.broker.raft.transport;
 
+import com.google.errorprone.annotations.concurrent.GuardedBy;
 import com.google.protobuf.Message;
 import java.util.ArrayList;
 import java.util.List;
@@ -21,7 +22,11 @@ final class ResponseCollector {
 
   private final RaftTransport.Responder responder;
   private final Executor flusher;
+
+  @GuardedBy("this")
   private final List<RaftBatch.Item> ready = new ArrayList<>();
+
+  @GuardedBy("this")
   private int missing;
 
   /** A response waits for others until the {@code flusher} runs its task. */

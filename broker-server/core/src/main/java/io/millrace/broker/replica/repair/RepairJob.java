@@ -2,6 +2,7 @@ package io.millrace.broker.replica.repair;
 
 import static java.util.Objects.requireNonNull;
 
+import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.millrace.broker.common.Mark;
 import io.millrace.broker.common.Platform;
 import io.millrace.broker.common.Probe;
@@ -59,9 +60,15 @@ public final class RepairJob {
   private final HardStateStore hardState;
   private final RepairTarget target;
   private final RangeRepair rangeRepair;
+
+  @GuardedBy("lock")
   private final Resync resync;
+
   private final ReentrantLock lock = new ReentrantLock();
+
+  @GuardedBy("lock")
   private String lastError = "";
+
   private volatile boolean peersLost;
 
   public RepairJob(
@@ -116,6 +123,7 @@ public final class RepairJob {
     }
   }
 
+  @GuardedBy("lock")
   private Outcome runStrategy() throws IOException, InterruptedException {
     if (target.logIfOpen() == null) {
       target.report("inspecting the local log");
@@ -128,6 +136,7 @@ public final class RepairJob {
     return peersLost ? resync.acceptLocalLog() : resync.attempt();
   }
 
+  @GuardedBy("lock")
   private void markHealthy() throws IOException {
     PartitionLog log = target.log();
     log.sync();
@@ -143,6 +152,7 @@ public final class RepairJob {
   }
 
   /** Logs a persistent error once, ignoring changing numbers such as the free disk space. */
+  @GuardedBy("lock")
   private void logIfNew(Exception e) {
     String error = e.toString().replaceAll("[0-9]+", "");
     if (!target.isCancelled() && !error.equals(lastError)) {

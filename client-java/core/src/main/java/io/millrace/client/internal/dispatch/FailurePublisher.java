@@ -1,5 +1,6 @@
 package io.millrace.client.internal.dispatch;
 
+import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.millrace.client.admin.Admin;
 import io.millrace.client.admin.TopicDescription;
 import io.millrace.client.admin.TopicSpec;
@@ -39,7 +40,11 @@ public final class FailurePublisher {
   private final Admin admin;
   private final Function<ProducerConfig, Producer<byte[], byte[]>> producerFactory;
   private final Map<String, CompletableFuture<?>> topics = new ConcurrentHashMap<>();
+
+  @GuardedBy("this")
   private @Nullable Producer<byte[], byte[]> producer;
+
+  @GuardedBy("this")
   private boolean closed;
 
   public FailurePublisher(

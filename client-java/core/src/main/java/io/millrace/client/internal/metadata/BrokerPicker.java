@@ -1,5 +1,6 @@
 package io.millrace.client.internal.metadata;
 
+import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.millrace.client.internal.network.BrokerAddress;
 import io.millrace.client.internal.network.Connections;
 import java.util.ArrayList;
@@ -25,6 +26,8 @@ final class BrokerPicker {
   private final List<BrokerAddress> bootstrap;
   private final Supplier<ClusterView> view;
   private final Connections connections;
+
+  @GuardedBy("this")
   private int turn;
 
   BrokerPicker(List<BrokerAddress> bootstrap, Supplier<ClusterView> view, Connections connections) {

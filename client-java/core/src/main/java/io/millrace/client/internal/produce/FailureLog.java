@@ -1,5 +1,6 @@
 package io.millrace.client.internal.produce;
 
+import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.millrace.client.consumer.FailureHeaders;
 import io.millrace.client.internal.ClientContext;
 import io.millrace.common.MillraceException;
@@ -31,8 +32,12 @@ final class FailureLog {
     }
   }
 
+  @GuardedBy("this")
   private final Map<Object, Tally> byKind = new HashMap<>();
+
   private final ClientContext context;
+
+  @GuardedBy("this")
   private int flushes;
 
   FailureLog(ClientContext context) {

@@ -1,5 +1,6 @@
 package io.millrace.client.internal.produce;
 
+import com.google.errorprone.annotations.concurrent.GuardedBy;
 import com.google.protobuf.ByteString;
 import io.millrace.client.internal.util.Ticks;
 import io.millrace.client.producer.ProducerConfig;
@@ -15,8 +16,7 @@ import org.jspecify.annotations.Nullable;
 
 /**
  * The unsent batches of one partition. Application threads append to the last batch and the sender
- * removes the first, both under this object's lock. Sent batches move to {@link #state}, which only
- * the sender thread uses.
+ * removes the first. Sent batches move to {@link #state}, which only the sender thread uses.
  */
 final class PartitionQueue {
 
@@ -55,9 +55,16 @@ final class PartitionQueue {
   private final long openMillis;
   private final Consumer<PartitionQueue> onActive;
 
+  @GuardedBy("this")
   private final ArrayDeque<ProducerBatch> batches = new ArrayDeque<>();
+
+  @GuardedBy("this")
   private boolean retired;
+
+  @GuardedBy("this")
   private boolean registered;
+
+  @GuardedBy("this")
   private int stickyBatches;
 
   final SequenceState state = new SequenceState(this);
@@ -167,6 +174,7 @@ final class PartitionQueue {
    * Keeps keyless records here while a batch is in flight, so that they collect behind it. Moving
    * on after every batch would keep all brokers busy with tiny batches (KIP-794).
    */
+  @GuardedBy("this")
   private boolean staysSticky() {
     return registered && ++stickyBatches % MAX_STICKY_BATCHES != 0;
   }

@@ -24,8 +24,8 @@ import org.jspecify.annotations.Nullable;
 
 /**
  * Maps a topic to its partition queues. Until the topic's metadata arrives, records wait here in
- * order, guarded by this object's lock. They also wait while the route is suspended because the
- * topic may have grown or was deleted.
+ * order. They also wait while the route is suspended because the topic may have grown or was
+ * deleted.
  */
 final class TopicRoute {
 
@@ -176,6 +176,7 @@ final class TopicRoute {
    * change its id, so its queues continue the sequences of those that they replace. Otherwise the
    * leader could take a new batch for a duplicate of a stored one, and drop it.
    */
+  @GuardedBy("this")
   private void joinTransaction(int[] sequences) {
     for (int p = 0; p < queues.length; p++) {
       queues[p].state.join(requireNonNull(transaction), p < sequences.length ? sequences[p] : 0);
@@ -205,6 +206,7 @@ final class TopicRoute {
     queues = new PartitionQueue[0];
   }
 
+  @GuardedBy("this")
   private void createQueues(TopicView view, ProducerConfig config, MemoryBudget budget) {
     int batchBytes = config.batchBytes();
     if (view.maxRecordBytes() > 0) {

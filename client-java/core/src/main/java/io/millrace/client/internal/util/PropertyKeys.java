@@ -1,5 +1,7 @@
 package io.millrace.client.internal.util;
 
+import com.google.errorprone.annotations.concurrent.GuardedBy;
+import java.util.ArrayList;
 import java.util.Collection;
 import java.util.HashSet;
 import java.util.List;
@@ -47,14 +49,19 @@ final class PropertyKeys {
           .flatMap(keys -> Stream.of(keys.split("\\s+")))
           .collect(Collectors.toUnmodifiableSet());
 
+  @GuardedBy("PropertyKeys.class")
   private static final Set<String> REPORTED = new HashSet<>();
 
   private PropertyKeys() {}
 
   /** Returns the unknown keys that no earlier call in this JVM has returned. */
   static synchronized List<String> newlyUnknown(Collection<String> keys) {
-    return keys.stream()
-        .filter(key -> !KNOWN.contains(key) && REPORTED.size() < MAX_REPORTED && REPORTED.add(key))
-        .toList();
+    List<String> unknown = new ArrayList<>();
+    for (String key : keys) {
+      if (!KNOWN.contains(key) && REPORTED.size() < MAX_REPORTED && REPORTED.add(key)) {
+        unknown.add(key);
+      }
+    }
+    return unknown;
   }
 }

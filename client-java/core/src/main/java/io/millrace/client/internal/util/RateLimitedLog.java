@@ -1,5 +1,6 @@
 package io.millrace.client.internal.util;
 
+import com.google.errorprone.annotations.concurrent.GuardedBy;
 import java.util.concurrent.Executor;
 import java.util.concurrent.TimeUnit;
 import org.jspecify.annotations.Nullable;
@@ -17,8 +18,14 @@ public final class RateLimitedLog {
   private final Logger log;
   private final String group;
   private final Executor writer;
+
+  @GuardedBy("this")
   private long windowEndNanos;
+
+  @GuardedBy("this")
   private int logged;
+
+  @GuardedBy("this")
   private long suppressed;
 
   /**
