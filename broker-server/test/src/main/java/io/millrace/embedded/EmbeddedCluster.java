@@ -107,10 +107,7 @@ public final class EmbeddedCluster implements AutoCloseable {
     private boolean stableLeaders = true;
     private @Nullable Path directory;
     private @Nullable String adminUser;
-
-    @SuppressWarnings("NullAway.Init") // Set before its first use.
-    private String adminPassword;
-
+    private @Nullable String adminPassword;
     private @Nullable IntFunction<Disk> disks;
 
     private Builder() {}
@@ -223,7 +220,7 @@ public final class EmbeddedCluster implements AutoCloseable {
         cluster.format();
         if (adminUser != null) {
           new AdminFile(cluster.disks.apply(1), cluster.dataDirectory(1))
-              .write(adminUser, adminPassword.toCharArray(), false);
+              .write(adminUser, requireNonNull(adminPassword).toCharArray(), false);
         }
         for (int id : cluster.members) {
           cluster.start(id);

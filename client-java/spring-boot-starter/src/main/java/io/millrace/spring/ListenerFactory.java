@@ -150,8 +150,8 @@ final class ListenerFactory {
 
   private Subscription subscribe(
       ConsumerConfig config, Serde<Object> keys, Serde<Object> values, ListenerMethod method) {
-    AsyncRecordHandler<Object, Object> async = record -> method.invoke(record, record.value());
-    RecordHandler<Object, Object> blocking = async::handle;
+    AsyncRecordHandler<Object, Object> async = record -> method.invokeAsync(record, record.value());
+    RecordHandler<Object, Object> blocking = record -> method.invoke(record, record.value());
     BatchHandler<ConsumerRecord<Object, Object>> batch =
         records -> method.invokeBatch(records, ConsumerRecord::value);
     for (Instrumentation each : instrumentations) {
@@ -206,8 +206,8 @@ final class ListenerFactory {
 
   private QueueSubscription subscribe(
       QueueConsumerConfig config, Serde<Object> keys, Serde<Object> values, ListenerMethod method) {
-    AsyncQueueHandler<Object, Object> async = job -> method.invoke(job, job.value());
-    QueueHandler<Object, Object> blocking = async::handle;
+    AsyncQueueHandler<Object, Object> async = job -> method.invokeAsync(job, job.value());
+    QueueHandler<Object, Object> blocking = job -> method.invoke(job, job.value());
     BatchHandler<QueueRecord<Object, Object>> batch =
         jobs -> method.invokeBatch(jobs, QueueRecord::value);
     for (Instrumentation each : instrumentations) {

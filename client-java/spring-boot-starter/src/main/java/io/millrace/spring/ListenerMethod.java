@@ -1,5 +1,6 @@
 package io.millrace.spring;
 
+import static java.util.Objects.requireNonNull;
 import static org.springframework.core.annotation.AnnotatedElementUtils.hasAnnotation;
 
 import io.millrace.client.consumer.ConsumerRecord;
@@ -90,8 +91,13 @@ final class ListenerMethod {
   }
 
   /** Returns the method's stage, or null if it has none. Throws what the method throws. */
-  CompletionStage<?> invoke(Object record, @Nullable Object value) throws Exception {
+  @Nullable CompletionStage<?> invoke(Object record, @Nullable Object value) throws Exception {
     return call(takesRecord ? record : value);
+  }
+
+  /** Like {@link #invoke}, for a method that must return a stage. */
+  CompletionStage<?> invokeAsync(Object record, @Nullable Object value) throws Exception {
+    return requireNonNull(invoke(record, value), "the handler returned null instead of a stage");
   }
 
   /** Passes a list that the method may change, for example to sort it. */
@@ -99,7 +105,7 @@ final class ListenerMethod {
     call(new ArrayList<>(takesRecord ? records : records.stream().map(valueOf).toList()));
   }
 
-  private CompletionStage<?> call(@Nullable Object argument) throws Exception {
+  private @Nullable CompletionStage<?> call(@Nullable Object argument) throws Exception {
     try {
       return (CompletionStage<?>) method.invoke(bean, argument);
     } catch (InvocationTargetException e) {

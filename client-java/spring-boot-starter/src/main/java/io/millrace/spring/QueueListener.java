@@ -62,8 +62,8 @@ public @interface QueueListener {
   String executor() default "";
 
   /**
-   * The name of a {@code Function<Throwable, @Nullable FailureKind>} bean that decides which
-   * failures are retried. The default is {@link io.millrace.client.consumer.FailureKind#of}.
+   * The name of a {@code Function<Throwable, FailureKind>} bean that decides which failures are
+   * retried. The default is {@link io.millrace.client.consumer.FailureKind#of}.
    */
   String classifier() default "";
 

@@ -36,9 +36,20 @@ public record ProducerRecord<K, V>(
     List<Header> headers,
     @Nullable Long timestampMillis) {
 
-  public ProducerRecord {
-    Checks.notNull("topic", topic);
-    headers = Objects.requireNonNullElse(headers, List.of());
+  /** Creates a record. Null headers mean none, so {@link #headers} never returns null. */
+  public ProducerRecord(
+      String topic,
+      @Nullable Integer partition,
+      @Nullable K key,
+      @Nullable V value,
+      @Nullable List<Header> headers,
+      @Nullable Long timestampMillis) {
+    this.topic = Checks.notNull("topic", topic);
+    this.partition = partition;
+    this.key = key;
+    this.value = value;
+    this.headers = Objects.requireNonNullElse(headers, List.of());
+    this.timestampMillis = timestampMillis;
   }
 
   public static <K, V> ProducerRecord<K, V> of(String topic, @Nullable K key, @Nullable V value) {
@@ -64,7 +75,7 @@ public record ProducerRecord<K, V>(
    * Adds headers, such as those of a consumed record, unless this record already has one of that
    * name. So its own message id applies whether it is set before or after this call.
    */
-  public ProducerRecord<K, V> withHeaders(List<Header> headers) {
+  public ProducerRecord<K, V> withHeaders(@Nullable List<Header> headers) {
     List<Header> all = new ArrayList<>(Objects.requireNonNullElse(headers, List.of()));
     for (Header own : this.headers) {
       all.removeIf(header -> header.key().equals(own.key()));
