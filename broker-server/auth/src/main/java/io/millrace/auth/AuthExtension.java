@@ -27,16 +27,16 @@ public final class AuthExtension implements Extension {
           "Maximum failed logins per minute for one user from one address, 1 to 1000000. An"
               + " address gets ten times as many for all users. Default: 10.");
 
-  @SuppressWarnings("NullAway.Init") // Set before its first use.
+  @SuppressWarnings("NullAway.Init") // Set by install.
   private UserDirectory users;
 
-  @SuppressWarnings("NullAway.Init") // Set before its first use.
+  @SuppressWarnings("NullAway.Init") // Set by install.
   private Authorizer authorizer;
 
-  @SuppressWarnings("NullAway.Init") // Set before its first use.
+  @SuppressWarnings("NullAway.Init") // Set by install.
   private Authenticator authenticator;
 
-  @SuppressWarnings("NullAway.Init") // Set before its first use.
+  @SuppressWarnings("NullAway.Init") // Set by install.
   private AuthApis apis;
 
   @Override

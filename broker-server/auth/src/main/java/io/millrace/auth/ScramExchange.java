@@ -29,10 +29,10 @@ final class ScramExchange {
   private final Matcher first;
   private final String serverNonce;
 
-  @SuppressWarnings("NullAway.Init") // Set before its first use.
+  @SuppressWarnings("NullAway.Init") // Set by challenge.
   private String serverFirst;
 
-  @SuppressWarnings("NullAway.Init") // Set before its first use.
+  @SuppressWarnings("NullAway.Init") // Set by verify.
   private String serverFinal;
 
   /** Parses the client-first message, or throws {@link RejectedException}. */

@@ -41,7 +41,7 @@ public final class HttpListener implements Extension {
           "Comma-separated host names under which the console may be opened, besides localhost,"
               + " IP addresses and the hosts of http.listen and advertised.");
 
-  @SuppressWarnings("NullAway.Init") // Set before its first use.
+  @SuppressWarnings("NullAway.Init") // Set by newMeterRegistry.
   private PrometheusMeterRegistry registry;
 
   private @Nullable PrometheusRoute metrics;

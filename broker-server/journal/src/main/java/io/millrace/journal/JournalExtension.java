@@ -34,7 +34,7 @@ public final class JournalExtension implements Extension {
 
   private static final Logger LOG = LoggerFactory.getLogger(JournalExtension.class);
 
-  @SuppressWarnings("NullAway.Init") // Set before its first use.
+  @SuppressWarnings("NullAway.Init") // Set by wrapDisk.
   private Journal journal;
 
   private @Nullable ExecutorService background;

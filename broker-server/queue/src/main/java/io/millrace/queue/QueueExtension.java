@@ -21,7 +21,7 @@ public final class QueueExtension implements Extension {
 
   private @Nullable QueueService queues;
 
-  @SuppressWarnings("NullAway.Init") // Set before its first use.
+  @SuppressWarnings("NullAway.Init") // Set by install.
   private QueueApis apis;
 
   @Override

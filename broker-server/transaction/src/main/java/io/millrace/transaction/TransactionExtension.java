@@ -28,7 +28,7 @@ public final class TransactionExtension implements Extension {
           MEMORY_BYTES,
           "End open transactions, delete old records");
 
-  @SuppressWarnings("NullAway.Init") // Set before its first use.
+  @SuppressWarnings("NullAway.Init") // Set by install.
   private TransactionService service;
 
   @Override

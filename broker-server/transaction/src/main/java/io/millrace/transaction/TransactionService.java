@@ -74,7 +74,7 @@ public final class TransactionService implements CoordinatorRuntime.Coordinator 
   private final CoordinatorRuntime runtime;
   private final TransactionMetrics metrics;
 
-  @SuppressWarnings("NullAway.Init") // Set before its first use.
+  @SuppressWarnings("NullAway.Init") // Set by start.
   private TransactionCoordinator coordinator;
 
   TransactionService(BrokerServices broker) {

@@ -93,7 +93,7 @@ public final class Redrive {
   private final Set<String> targets = new TreeSet<>();
   private final Set<String> groups = new TreeSet<>();
 
-  @SuppressWarnings("NullAway.Init") // Set before its first use.
+  @SuppressWarnings("NullAway.Init") // Set by run.
   private Reader<byte[], byte[]> watch;
 
   private long sent;

@@ -167,7 +167,7 @@ public final class HttpServer implements AutoCloseable {
     private final SocketChannel channel;
     private final ByteArrayOutputStream body = new ByteArrayOutputStream();
 
-    @SuppressWarnings("NullAway.Init") // Set before its first use.
+    @SuppressWarnings("NullAway.Init") // Set by the first part of each request.
     private HttpRequest request;
 
     private boolean started;

@@ -99,7 +99,7 @@ final class ClassicGroup {
   /** The expiry times of ids that were handed out but have not joined yet (KIP-394). */
   private final Map<String, Long> pendingIds = new HashMap<>();
 
-  @SuppressWarnings("NullAway.Init") // Set before its first use.
+  @SuppressWarnings("NullAway.Init") // Set by enter.
   private GroupState state;
 
   private String protocolType;

@@ -116,10 +116,10 @@ public final class Dispatcher implements PartitionChooser.Candidate {
   /** Null until the opening entry is committed. */
   private @Nullable QueueEngine engine;
 
-  @SuppressWarnings("NullAway.Init") // Set before its first use.
+  @SuppressWarnings("NullAway.Init") // Set by load.
   private QueueState state;
 
-  @SuppressWarnings("NullAway.Init") // Set before its first use.
+  @SuppressWarnings("NullAway.Init") // Set by newEngine.
   private DedupWindow dedup;
 
   private BarrierGate barrier;

@@ -32,10 +32,10 @@ final class RocksRows implements SortedRows {
 
   private final Deque<AbstractNativeReference> resources = new ArrayDeque<>();
 
-  @SuppressWarnings("NullAway.Init") // Set before its first use.
+  @SuppressWarnings("NullAway.Init") // Set by open.
   private RocksDB database;
 
-  @SuppressWarnings("NullAway.Init") // Set before its first use.
+  @SuppressWarnings("NullAway.Init") // Set by open.
   private WriteOptions unlogged;
 
   /** Opens or creates a database in a directory whose parent exists. */

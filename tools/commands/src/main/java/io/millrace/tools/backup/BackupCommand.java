@@ -98,13 +98,13 @@ public final class BackupCommand extends ClientCommand {
   /** What this run has failed to do. */
   private final Set<String> failures = new LinkedHashSet<>();
 
-  @SuppressWarnings("NullAway.Init") // Set before its first use.
+  @SuppressWarnings("NullAway.Init") // Set by run.
   private BackupDirectory directory;
 
-  @SuppressWarnings("NullAway.Init") // Set before its first use.
+  @SuppressWarnings("NullAway.Init") // Set by run.
   private Brokers brokers;
 
-  @SuppressWarnings("NullAway.Init") // Set before its first use.
+  @SuppressWarnings("NullAway.Init") // Set by addSnapshot.
   private Transfer transfer;
 
   /** The brokers that are asked to keep their files, and the time since they last were. */

@@ -115,7 +115,7 @@ public final class RestoreCommand extends ClientCommand {
   /** What this run leaves out. */
   private final List<String> failures = new ArrayList<>();
 
-  @SuppressWarnings("NullAway.Init") // Set before its first use.
+  @SuppressWarnings("NullAway.Init") // Set by run.
   private BackupDirectory directory;
 
   @Override

@@ -5,7 +5,7 @@ package io.millrace.tools.cli;
  * annotated methods are subcommands extends this directly; others extend {@link Subcommand}.
  */
 public abstract class BaseCommand {
-  @SuppressWarnings("NullAway.Init") // Set before its first use.
+  @SuppressWarnings("NullAway.Init") // Set by setContext.
   protected CommandContext context;
 
   protected BaseCommand() {}

@@ -88,7 +88,7 @@ final class ResetCommand extends ClientCommand {
 
   @Spec private CommandSpec command;
 
-  @SuppressWarnings("NullAway.Init") // Set before its first use.
+  @SuppressWarnings("NullAway.Init") // Set by run.
   private String topic;
 
   private @Nullable Integer partition;

@@ -34,7 +34,7 @@ final class BatchAnnotator {
   private final long filePosition;
   private ByteBuffer in;
 
-  @SuppressWarnings("NullAway.Init") // Set before its first use.
+  @SuppressWarnings("NullAway.Init") // Set by records.
   private RecordParser parser;
 
   private boolean decompressed;

@@ -54,7 +54,7 @@ final class DumpCommand extends Subcommand {
   @Option(names = "--count", paramLabel = "N", description = "Print at most N batches.")
   private long limit = Long.MAX_VALUE;
 
-  @SuppressWarnings("NullAway.Init") // Set before its first use.
+  @SuppressWarnings("NullAway.Init") // Set by run.
   private DumpPrinter printer;
 
   private boolean corrupt;

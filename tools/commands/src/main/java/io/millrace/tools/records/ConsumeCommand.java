@@ -112,10 +112,10 @@ public final class ConsumeCommand extends ClientCommand {
 
   private final OutageCheck outages = new OutageCheck(this::confirmLeaders, System::nanoTime);
 
-  @SuppressWarnings("NullAway.Init") // Set before its first use.
+  @SuppressWarnings("NullAway.Init") // Set by run.
   private String topic;
 
-  @SuppressWarnings("NullAway.Init") // Set before its first use.
+  @SuppressWarnings("NullAway.Init") // Set by run.
   private List<Integer> partitions;
 
   @Override

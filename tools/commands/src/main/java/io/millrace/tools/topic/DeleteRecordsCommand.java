@@ -55,7 +55,7 @@ final class DeleteRecordsCommand extends ClientCommand {
 
   @Mixin private DryRun dryRun;
 
-  @SuppressWarnings("NullAway.Init") // Set before its first use.
+  @SuppressWarnings("NullAway.Init") // Set by run.
   private String topic;
 
   private @Nullable Integer partition;

@@ -42,7 +42,7 @@ final class KeyQueues<T> {
     private final OrderingKey key;
     private final ArrayDeque<T> items = new ArrayDeque<>();
 
-    @SuppressWarnings("NullAway.Init") // Set before its first use.
+    @SuppressWarnings("NullAway.Init") // Set by makeReady.
     private State state;
 
     private long dueNanos;
@@ -52,7 +52,7 @@ final class KeyQueues<T> {
     private int running;
 
     /** The partition under which this queue was last scheduled. */
-    @SuppressWarnings("NullAway.Init") // Set before its first use.
+    @SuppressWarnings("NullAway.Init") // Set by makeReady.
     private Object partition;
 
     private KeyQueue(OrderingKey key) {

@@ -59,7 +59,7 @@ final class Cursor {
   /** The epoch of the consumer's claim, or 0 for a reader. */
   long claimEpoch;
 
-  @SuppressWarnings("NullAway.Init") // Set before its first use.
+  @SuppressWarnings("NullAway.Init") // Set by Fetcher.add.
   Fetcher.Handle handle;
 
   /** Incremented when the buffer is discarded, so that work begun earlier is ignored. */

@@ -68,7 +68,7 @@ public final class AssignedPartition {
   Fetcher.@Nullable Handle fetch;
 
   /** The progress of the claim or of the latest successful commit. */
-  @SuppressWarnings("NullAway.Init") // Set before its first use.
+  @SuppressWarnings("NullAway.Init") // Set by startAt.
   ProcessedOffsets stored;
 
   /** The claim or commit in flight, or null. */

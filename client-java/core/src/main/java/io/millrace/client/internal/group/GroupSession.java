@@ -89,7 +89,7 @@ public final class GroupSession {
   private final long startNanos = Ticks.now();
   private final CompletableFuture<Void> left = new CompletableFuture<>();
 
-  @SuppressWarnings("NullAway.Init") // Set before its first use.
+  @SuppressWarnings("NullAway.Init") // Set by start.
   private Dispatcher dispatcher;
 
   private boolean closing;

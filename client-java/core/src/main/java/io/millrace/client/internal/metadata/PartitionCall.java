@@ -42,7 +42,7 @@ public abstract class PartitionCall<E, T> extends Call<T> {
   final @Nullable ByteString requiredTopicId;
 
   /** The topic id of the current attempt. */
-  @SuppressWarnings("NullAway.Init") // Set before its first use.
+  @SuppressWarnings("NullAway.Init") // Set by RequestDriver before each attempt.
   ByteString topicId;
 
   protected PartitionCall(

@@ -103,7 +103,7 @@ final class QueueSession {
   private @Nullable Settler settler;
   private @Nullable Receiver receiver;
 
-  @SuppressWarnings("NullAway.Init") // Set before its first use.
+  @SuppressWarnings("NullAway.Init") // Set by start.
   private QueueSettings settings;
 
   private long leaseNanos;
