@@ -2,7 +2,6 @@ package io.millrace.broker.replica.lifecycle;
 
 import static java.util.Objects.requireNonNull;
 
-import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.millrace.broker.common.Backoff;
 import io.millrace.broker.raft.StateMachineFactory;
 import io.millrace.broker.replica.Replica;
@@ -57,10 +56,8 @@ final class ReplicaSlot {
   volatile boolean unsynced;
 
   /** Whether a power loss before the broker started is already reflected in the hard state. */
-  @GuardedBy("lock")
   boolean powerLossHandled;
 
-  @GuardedBy("lock")
   long startedNanos;
 
   ReplicaSlot(ReplicaSpec spec, @Nullable StateMachineFactory factory) {
