@@ -1,7 +1,7 @@
 package io.millrace.auth;
 
-import io.millrace.broker.common.Failure;
 import io.millrace.auth.message.AlterUser;
+import io.millrace.broker.common.Failure;
 import io.millrace.broker.datadir.ChecksummedProperties;
 import io.millrace.broker.datadir.DataLayout;
 import io.millrace.broker.io.Disk;

@@ -175,7 +175,8 @@ final class JournalFile implements Closeable {
         continue;
       }
       if (firstMissing < header.first()) {
-        status = Failure.corrupt("the fsynced block at byte " + positionOf(firstMissing) + " is lost");
+        status =
+            Failure.corrupt("the fsynced block at byte " + positionOf(firstMissing) + " is lost");
       }
       if (number == header.first()) {
         payload = ByteBuffer.allocate((int) (header.end() - number) * PAYLOAD_BYTES);

@@ -46,14 +46,13 @@ public final class NodeHooks {
     try {
       node.apply(task);
       return true;
-    } catch (IllegalStateException shuttingDown) {
-      return true; // JRaft has already failed the task's callback.
-    } catch (NullPointerException e) {
+    } catch (IllegalStateException | NullPointerException e) {
       State state = node.getNodeState();
       if (state != State.STATE_SHUTTING && state != State.STATE_SHUTDOWN) {
         throw e;
       }
-      return false;
+      // While JRaft still recognizes the shutdown, it fails the callback before it throws.
+      return e instanceof IllegalStateException;
     }
   }
 

@@ -2,13 +2,13 @@ package io.millrace.broker.cluster;
 
 import static io.millrace.broker.cluster.metadata.state.MetadataResults.error;
 
-import io.millrace.broker.common.Failure;
 import com.google.protobuf.Message;
 import io.millrace.broker.cluster.message.MetadataCommand;
 import io.millrace.broker.cluster.message.MetadataResult;
 import io.millrace.broker.cluster.metadata.MetadataRaftGroup;
 import io.millrace.broker.cluster.metadata.ProposalOutcome;
 import io.millrace.broker.cluster.metadata.state.MetadataResults;
+import io.millrace.broker.common.Failure;
 import io.millrace.broker.common.FatalErrorHandler;
 import io.millrace.broker.common.Scheduler;
 import io.millrace.broker.common.Status;

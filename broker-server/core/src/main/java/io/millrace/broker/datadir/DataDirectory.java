@@ -295,8 +295,7 @@ public final class DataDirectory implements AutoCloseable {
     }
     ChecksummedProperties.Content content = idFile(disk, dataDir).load();
     if (content.status() instanceof Failure error) {
-      throw reformatRequired(
-          dataDir, brokerId, clusterId, error.message() + ". Check data.dir");
+      throw reformatRequired(dataDir, brokerId, clusterId, error.message() + ". Check data.dir");
     }
     Map<String, String> values = content.values();
     requireOwner(dataDir, "broker", values.get("broker"), Integer.toString(brokerId));

@@ -14,7 +14,6 @@ import io.millrace.broker.partition.PartitionLookup;
 import io.millrace.broker.partition.state.Barriers;
 import io.millrace.protocol.batch.ControlType;
 import io.millrace.protocol.frame.ApiKind;
-import io.millrace.protocol.frame.Errors;
 import io.millrace.protocol.message.BarrierProgressRequest;
 import io.millrace.protocol.message.BarrierProgressResponse;
 import io.millrace.protocol.message.BarrierProgressResponse.Result;

@@ -594,8 +594,7 @@ public final class Dispatcher implements PartitionChooser.Candidate {
         .thenCompose(
             status ->
                 status instanceof Failure error
-                    ? CompletableFuture.failedFuture(
-                        error.toException())
+                    ? CompletableFuture.failedFuture(error.toException())
                     : result);
   }
 

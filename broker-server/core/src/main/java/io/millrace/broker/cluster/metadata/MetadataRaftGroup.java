@@ -1,7 +1,5 @@
 package io.millrace.broker.cluster.metadata;
 
-import io.millrace.broker.common.Failure;
-import io.millrace.broker.common.Status;
 import com.google.protobuf.ByteString;
 import com.google.protobuf.InvalidProtocolBufferException;
 import com.google.protobuf.MessageLite;
@@ -14,6 +12,8 @@ import io.millrace.broker.cluster.metadata.state.MetadataParts;
 import io.millrace.broker.cluster.metadata.state.MetadataResults;
 import io.millrace.broker.cluster.metadata.state.MetadataState;
 import io.millrace.broker.cluster.metadata.transition.MetadataTransitions;
+import io.millrace.broker.common.Failure;
+import io.millrace.broker.common.Status;
 import io.millrace.broker.limit.Limit;
 import io.millrace.broker.limit.LimitExceededException;
 import io.millrace.broker.raft.ProposalCallback;

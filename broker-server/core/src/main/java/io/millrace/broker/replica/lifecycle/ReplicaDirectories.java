@@ -1,8 +1,8 @@
 package io.millrace.broker.replica.lifecycle;
 
-import io.millrace.broker.common.Failure;
 import io.millrace.broker.cluster.LocalReplicas.DirectoryState;
 import io.millrace.broker.cluster.metadata.state.ReplicaId;
+import io.millrace.broker.common.Failure;
 import io.millrace.broker.datadir.ChecksummedProperties;
 import io.millrace.broker.datadir.DataLayout;
 import io.millrace.broker.io.Disk;

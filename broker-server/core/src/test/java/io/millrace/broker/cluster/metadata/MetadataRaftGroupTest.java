@@ -3,11 +3,11 @@ package io.millrace.broker.cluster.metadata;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
-import io.millrace.broker.common.Failure;
 import com.google.protobuf.ByteString;
 import io.millrace.broker.cluster.Commands;
 import io.millrace.broker.cluster.message.MetadataCommand;
 import io.millrace.broker.cluster.metadata.state.MetadataState;
+import io.millrace.broker.common.Failure;
 import io.millrace.protocol.batch.ControlBatch;
 import io.millrace.protocol.batch.ControlType;
 import java.nio.ByteBuffer;
