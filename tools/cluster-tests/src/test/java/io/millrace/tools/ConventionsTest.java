@@ -5,6 +5,9 @@ import static org.assertj.core.api.Assertions.assertThat;
 import io.millrace.tools.cli.CommandContext;
 import io.millrace.tools.cli.DryRun;
 import io.millrace.tools.cli.Terminal;
+import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
@@ -103,6 +106,23 @@ class ConventionsTest {
     assertThat(commands(command -> command.subcommands().isEmpty()))
         .as("each command must be in DESTRUCTIVE or in HARMLESS")
         .containsExactlyInAnyOrder(names(DESTRUCTIVE + ", " + HARMLESS));
+  }
+
+  @Test
+  void theCommandIsFoundBehindEveryGlobalOption() throws IOException {
+    String launcher = Files.readString(Path.of("../../bin/millrace"));
+    List<String> withValue = new ArrayList<>();
+    for (OptionSpec option : root().getCommandSpec().options()) {
+      String name = option.longestName();
+      String typed = name + (isFlag(option) ? "" : " value") + " broker start";
+      assertThat(MillraceCommand.commandWords(typed.split(" ")))
+          .as(typed)
+          .containsExactly("broker", "start");
+      if (!isFlag(option)) {
+        withValue.add(name);
+      }
+    }
+    assertThat(launcher).as("command_words").contains(String.join(" | ", withValue) + ")");
   }
 
   @Test

@@ -103,7 +103,7 @@ public final class MillraceCommand {
    * Returns the command and its subcommand, as bin/millrace finds them. Picocli cannot be asked
    * yet, because loading the commands creates the first logger.
    */
-  private static List<String> commandWords(String[] args) {
+  static List<String> commandWords(String... args) {
     List<String> words = new ArrayList<>();
     for (int i = 0; i < args.length && words.size() < 2; i++) {
       if (List.of("--home", "--credentials", "--output").contains(args[i])) {
