@@ -44,7 +44,7 @@ final class JournaledSegment extends ForwardingFile {
 
   private volatile boolean hasUnsyncedCopies;
 
-  /** The position after the newest copy, or 0 once the journal has begun to free that copy. */
+  /** The end of the last append that was copied, or 0 once the journal has begun to free it. */
   private final AtomicLong newestCopyEnd = new AtomicLong();
 
   /** The position of the first copy since the last fsync. */

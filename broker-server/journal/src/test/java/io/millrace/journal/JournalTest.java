@@ -359,6 +359,10 @@ class JournalTest {
         .filteredOn(SegmentName::isLog)
         .as("one fsync for each flush, not for each append")
         .hasSizeBetween(3, 5);
+    assertThat(synced)
+        .filteredOn(file -> !SegmentName.isLog(file))
+        .as("the index file is fsynced by each flush, and at most once more by the log")
+        .hasSizeBetween(3, 10);
     storage.losePowerAndVerify();
   }
 

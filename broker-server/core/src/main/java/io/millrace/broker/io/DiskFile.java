@@ -44,7 +44,7 @@ public interface DiskFile extends Closeable {
     return null;
   }
 
-  /** Returns whether a journal has the newest copy of this file, and has not begun to free it. */
+  /** Returns whether a journal has a copy of the last append, and has not begun to free it. */
   default boolean hasCopyInJournal() {
     return false;
   }

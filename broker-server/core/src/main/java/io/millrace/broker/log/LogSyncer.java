@@ -109,7 +109,10 @@ final class LogSyncer {
     view.active().index().writeRecoveryPoint(view.end());
   }
 
-  /** Skips the weaker policies, with which a replica resyncs after every power loss anyway. */
+  /**
+   * Fsyncs the index file, unless its recovery point is durable already. Only {@code fsync=always}
+   * needs this. With a weaker policy, a replica resyncs after every power loss anyway.
+   */
   private void syncRecoveryPoint(LogView view) throws LogFailedException {
     if (!isRecoveryPointSynced && state.config.fsync() == FsyncPolicy.ALWAYS) {
       try {
@@ -197,14 +200,16 @@ final class LogSyncer {
 
     @GuardedBy("state.syncLock")
     private void advance(Runnable beforeBlocking) throws LogFailedException {
-      boolean isFreed;
+      boolean isCopyKept;
       try {
         advanceTo(view);
-        isFreed = !view.active().log().apply(DiskFile::hasCopyInJournal);
+        isCopyKept = view.active().log().apply(DiskFile::hasCopyInJournal);
       } catch (IOException e) {
         throw failed(view, e);
       }
-      if (isFreed) { // The journal's own fsync of the recovery point may have come too early.
+      if (!isCopyKept) {
+        // The journal has begun to free the copy. It fsyncs the recovery point first, but may have
+        // done that before advanceTo wrote the new one.
         beforeBlocking.run();
         syncRecoveryPoint(view);
       }
