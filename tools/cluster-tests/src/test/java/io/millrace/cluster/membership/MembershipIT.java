@@ -31,6 +31,7 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
+import java.util.Comparator;
 import java.util.List;
 import java.util.Map;
 import java.util.TreeSet;
@@ -60,9 +61,13 @@ class MembershipIT {
     }
   }
 
+  /** Returns the newest metadata. A broker that has just restarted may not know the topic yet. */
   private static MetadataState state(ClusterFixture cluster) {
-    int running = cluster.ids().stream().filter(cluster::isRunning).findFirst().orElseThrow();
-    return cluster.broker(running).metadata().state();
+    return cluster.ids().stream()
+        .filter(cluster::isRunning)
+        .map(id -> cluster.broker(id).metadata().state())
+        .max(Comparator.comparingLong(MetadataState::index))
+        .orElseThrow();
   }
 
   private static PartitionEntry partition(ClusterFixture cluster, String topic, int partition) {
