@@ -1,6 +1,7 @@
 package io.millrace.tools;
 
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatExceptionOfType;
 import static org.awaitility.Awaitility.await;
 
 import com.google.gson.JsonElement;
@@ -18,6 +19,8 @@ import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.TimeoutException;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
@@ -313,6 +316,25 @@ class CommandsIT {
         .containsPattern("1 +unreachable ")
         .containsPattern("2 +running ")
         .contains("broker 1 does not respond");
+  }
+
+  /** The pause stands in for a machine that takes long to start the command's JVM. */
+  @Test
+  @Tag("faults")
+  void statusWaitsLongerForItsConnectionThanForAProbe() throws Exception {
+    String broker = "127.0.0.1:" + cluster.basePort();
+    cluster.succeed("cluster", "pause", "1");
+    var status =
+        CompletableFuture.supplyAsync(
+            () -> cluster.run("cluster", "status", "--bootstrap", broker));
+    try {
+      assertThatExceptionOfType(TimeoutException.class)
+          .isThrownBy(() -> status.get(7, TimeUnit.SECONDS));
+    } finally {
+      cluster.succeed("cluster", "resume", "1");
+    }
+
+    assertThat(status.get().out()).as(status.get().err()).contains("BROKER", broker);
   }
 
   @Test

@@ -31,6 +31,7 @@ public final class ConnectOptions {
 
   private static final String VARIABLE = "MILLRACE_BOOTSTRAP";
   private static final String DEFAULT = "127.0.0.1:19801,127.0.0.1:19802,127.0.0.1:19803";
+  private static final int DEFAULT_TIMEOUT_SECONDS = 30;
   private static final Duration MAX_TIMEOUT = Duration.ofHours(24);
 
   /** If every address refuses connections for this long, no broker is running. */
@@ -47,7 +48,7 @@ public final class ConnectOptions {
   @Option(
       names = "--request-timeout",
       paramLabel = "TIME",
-      defaultValue = "30s",
+      defaultValue = DEFAULT_TIMEOUT_SECONDS + "s",
       description = "Timeout of each request. Default: ${DEFAULT-VALUE}")
   private Duration requestTimeout;
 
@@ -57,10 +58,10 @@ public final class ConnectOptions {
   /** Creates a mixin whose fields picocli sets. */
   public ConnectOptions() {}
 
-  /** Creates options with a fixed timeout. A null {@code bootstrap} selects the default. */
-  public ConnectOptions(String bootstrap, Duration requestTimeout) {
+  /** Creates options with the default timeout. A null {@code bootstrap} selects the default. */
+  public ConnectOptions(String bootstrap) {
     this.bootstrap = bootstrap;
-    this.requestTimeout = requestTimeout;
+    this.requestTimeout = Duration.ofSeconds(DEFAULT_TIMEOUT_SECONDS);
   }
 
   /**
@@ -83,12 +84,14 @@ public final class ConnectOptions {
    * @throws CommandException if no broker responds in time
    */
   public MillraceClient connect(CommandContext context) {
-    return connect(context, CLIENT_ID);
+    return connect(context, CLIENT_ID, requestTimeout());
   }
 
-  /** Like {@link #connect(CommandContext)}, with another client id. */
-  public MillraceClient connect(CommandContext context, String clientId) {
-    Duration timeout = requestTimeout();
+  /**
+   * Like {@link #connect(CommandContext)}, with another client id and another timeout for the
+   * requests that follow. The wait for the first response stays as long.
+   */
+  public MillraceClient connect(CommandContext context, String clientId, Duration timeout) {
     ClientConfig.Builder config;
     Supplier<String> hint;
     Path credentials = context.home().credentialsOrNull();
@@ -183,7 +186,13 @@ public final class ConnectOptions {
         config.clientId(clientId).requestTimeout(Duration.ofMillis((int) millis)).build());
   }
 
-  private void awaitConnected(MillraceClient client, Progress progress) {
+  /**
+   * Waits for a broker's first response. That can take many seconds on a busy machine, because this
+   * JVM has yet to load its network classes. Gives up early if no broker listens.
+   *
+   * @throws UnreachableException if no broker responds in time
+   */
+  public void awaitConnected(MillraceClient client, Progress progress) {
     try {
       client.awaitConnected(
           Duration.ofMillis(Math.min(requestTimeout.toMillis(), NO_LISTENER_MILLIS)));

@@ -58,8 +58,8 @@ final class StatusCommand extends Subcommand {
 
   @Override
   protected void run() throws IOException, InterruptedException {
-    var connect = new ConnectOptions(bootstrap, ClusterProbe.REQUEST_TIMEOUT);
-    ClusterHealth view = connect.hasBootstrap(context) ? probeRemote(connect) : probeLocal();
+    var connect = new ConnectOptions(bootstrap);
+    ClusterHealth view = connect.hasBootstrap(context) ? probeRemote(connect) : probeLocal(connect);
     print(view, output(), all);
     if (!view.problems().isEmpty() && !connect.hasBootstrap(context)) {
       LocalCluster.open(context.home()).requireNoOtherCluster();
@@ -67,27 +67,26 @@ final class StatusCommand extends Subcommand {
     failIf(!view.problems().isEmpty());
   }
 
-  private ClusterHealth probeLocal() throws IOException, InterruptedException {
+  private ClusterHealth probeLocal(ConnectOptions connect)
+      throws IOException, InterruptedException {
     LocalCluster cluster = LocalCluster.open(context.home());
     List<ClusterHealth.Broker> brokers = ClusterProbe.brokersOf(cluster);
     if (brokers.stream().noneMatch(broker -> broker.state() == ProcessState.RUNNING)) {
       return new ClusterHealth(brokers, Map.of(), Map.of(), Map.of(), null);
     }
     try (MillraceClient client = cluster.connect(ClientIds.STATUS, ClusterProbe.REQUEST_TIMEOUT)) {
-      if (cluster.file().secure()) {
-        awaitLogin(client);
-      }
+      awaitLogin(connect, client);
       return probe(client, brokers);
     }
   }
 
   /**
-   * Throws if the login is rejected. The first TLS handshake of a JVM can take seconds on a busy
-   * machine, and must not count against the brokers' time to respond.
+   * Connects before the probe starts, so that a slow start of this JVM does not count against the
+   * brokers' time to respond. Throws only if the login is rejected.
    */
-  private static void awaitLogin(MillraceClient client) {
+  private void awaitLogin(ConnectOptions connect, MillraceClient client) {
     try {
-      client.awaitConnected(ClusterProbe.REQUEST_TIMEOUT);
+      connect.awaitConnected(client, context.progress());
     } catch (AuthenticationException e) {
       throw e;
     } catch (MillraceException ignored) {
@@ -96,7 +95,8 @@ final class StatusCommand extends Subcommand {
   }
 
   private ClusterHealth probeRemote(ConnectOptions connect) throws InterruptedException {
-    try (MillraceClient client = connect.connect(context, ClientIds.STATUS)) {
+    try (MillraceClient client =
+        connect.connect(context, ClientIds.STATUS, ClusterProbe.REQUEST_TIMEOUT)) {
       var cluster = Calls.await(client.admin().describeCluster(), connect.requestTimeout());
       return probe(client, ClusterHealth.brokersOf(cluster));
     }
