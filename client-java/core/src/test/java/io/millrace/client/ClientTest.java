@@ -211,6 +211,25 @@ class ClientTest {
     }
   }
 
+  /** Each read can go to another broker, which rejects it if it is behind the request's index. */
+  @Test
+  void adminReadRequiresMetadataAsNewAsThePreviousRead() {
+    try (MillraceClient client = connect()) {
+      Admin admin = client.admin();
+      cluster.metadataIndex(10);
+      get(admin.describeTopic("t"));
+      cluster.metadataIndex(20);
+      get(admin.listTopics());
+      cluster.metadataIndex(30);
+      get(admin.describeCluster());
+      get(admin.describeTopic("t"));
+
+      assertThat(cluster.seen(ApiKind.METADATA))
+          .map(seen -> ((MetadataRequest) seen.request()).getContext().getMetadataIndex())
+          .containsSubsequence(10L, 20L, 30L);
+    }
+  }
+
   @Test
   void requestsCarryMetadataIndex() {
     try (MillraceClient client = connect()) {

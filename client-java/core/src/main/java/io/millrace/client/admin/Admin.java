@@ -22,6 +22,9 @@ import org.jspecify.annotations.Nullable;
  * IllegalArgumentException}. Futures complete on the client's callback thread within the request
  * timeout, retries included, and fail with a {@link io.millrace.common.MillraceException}.
  *
+ * <p>A topic's settings and replicas are never older than in an earlier result of the same client,
+ * although each call may go to another broker.
+ *
  * <p>Creating or deleting a topic is not retried once it may have taken effect. If the error's
  * outcome is unknown, check with {@link #describeTopic}. Declaring is always safe to repeat.
  */

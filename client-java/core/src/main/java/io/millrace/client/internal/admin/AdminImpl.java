@@ -36,7 +36,6 @@ import io.millrace.protocol.message.DeleteTopicRequest;
 import io.millrace.protocol.message.MetadataRequest;
 import io.millrace.protocol.message.MetadataResponse;
 import io.millrace.protocol.message.OffsetRange;
-import io.millrace.protocol.message.ResponseContext;
 import io.millrace.protocol.message.TopicChanges;
 import io.millrace.protocol.message.TopicInfo;
 import io.millrace.protocol.message.TopicSettings;
@@ -90,7 +89,7 @@ public final class AdminImpl implements Admin {
         Api.CREATE_TOPIC,
         deadline,
         ctx -> request.setContext(ctx).build(),
-        response -> cacheTopic(response.getTopic(), response.getContext()));
+        response -> cacheTopic(response.getTopic()));
   }
 
   @Override
@@ -101,7 +100,7 @@ public final class AdminImpl implements Admin {
         Declarations.findOrCreate(
             requests,
             deadline,
-            () -> findDeclaredTopic(spec.name(), deadline),
+            () -> findTopic(spec.name(), deadline),
             () -> create(spec.name(), settings, deadline));
     return deliver(
         found.thenApply(
@@ -128,13 +127,8 @@ public final class AdminImpl implements Admin {
   private CompletableFuture<Void> delete(TopicInfo topic, Deadline deadline) {
     var request =
         DeleteTopicRequest.newBuilder().setName(topic.getName()).setTopicId(topic.getId());
-    return requests
-        .toAnyBroker(
-            Api.DELETE_TOPIC,
-            deadline,
-            ctx -> request.setContext(ctx).build(),
-            response -> response.getContext().getMetadataIndex())
-        .thenAccept(context.metadata()::advanceIndex);
+    return toAnyBroker(Api.DELETE_TOPIC, deadline, ctx -> request.setContext(ctx).build())
+        .thenAccept(response -> {});
   }
 
   @Override
@@ -151,11 +145,11 @@ public final class AdminImpl implements Admin {
         Api.ALTER_TOPIC,
         deadline,
         ctx -> request.setChanges(changes).setContext(ctx).build(),
-        response -> Conversions.topic(cacheTopic(response.getTopic(), response.getContext())));
+        response -> Conversions.topic(cacheTopic(response.getTopic())));
   }
 
-  private TopicInfo cacheTopic(TopicInfo topic, ResponseContext response) {
-    context.metadata().updateTopic(topic, response.getMetadataIndex());
+  private TopicInfo cacheTopic(TopicInfo topic) {
+    context.metadata().updateTopic(topic);
     return topic;
   }
 
@@ -178,19 +172,6 @@ public final class AdminImpl implements Admin {
     var request = MetadataRequest.newBuilder().addTopics(Checks.topicName(name));
     return requests.toAnyBroker(
         Api.METADATA, deadline, ctx -> request.setContext(ctx).build(), r -> topicIn(r, name));
-  }
-
-  /** Also keeps later requests away from the brokers that have yet to learn of the topic. */
-  private CompletableFuture<TopicInfo> findDeclaredTopic(String name, Deadline deadline) {
-    var request = MetadataRequest.newBuilder().addTopics(name);
-    return requests.toAnyBroker(
-        Api.METADATA,
-        deadline,
-        ctx -> request.setContext(ctx).build(),
-        response -> {
-          context.metadata().advanceIndex(response.getContext().getMetadataIndex());
-          return topicIn(response, name);
-        });
   }
 
   private static TopicInfo topicIn(MetadataResponse response, String name) {
@@ -275,17 +256,10 @@ public final class AdminImpl implements Admin {
     return new SecurityAdminImpl(this);
   }
 
-  /** Later requests are served only by brokers whose metadata is as recent as this response. */
+  /** Calls {@link RequestDriver#toAnyBroker}, and returns the whole response. */
   public <R extends Message> CompletableFuture<R> toAnyBroker(
       Api<R> api, Deadline deadline, RequestDriver.Request request) {
-    return requests.toAnyBroker(
-        api,
-        deadline,
-        request,
-        response -> {
-          context.metadata().advanceIndex(Api.contextOf(response).getMetadataIndex());
-          return response;
-        });
+    return requests.toAnyBroker(api, deadline, request, response -> response);
   }
 
   <T> CompletableFuture<T> deliver(CompletableFuture<T> result) {

@@ -393,22 +393,19 @@ public final class MetadataCache {
   }
 
   /** Caches a topic that this client has just created or altered. */
-  public void updateTopic(TopicInfo info, long index) {
+  public void updateTopic(TopicInfo info) {
     synchronized (lock) {
       Map<String, TopicView> topics = new HashMap<>(view.topics());
       topics.put(info.getName(), TopicView.of(info, view.topic(info.getName())));
       reportedUnknownNanos.remove(info.getName());
-      view =
-          new ClusterView(
-              Math.max(index, view.index()),
-              view.brokers(),
-              Map.copyOf(topics),
-              view.coordinator());
+      view = new ClusterView(view.index(), view.brokers(), Map.copyOf(topics), view.coordinator());
     }
     listeners.forEach(Runnable::run);
   }
 
-  /** Requires later responses to reflect at least this index (read-your-writes). */
+  /**
+   * Requires later responses to reflect at least this index (read-your-writes, monotonic reads).
+   */
   public void advanceIndex(long index) {
     synchronized (lock) {
       if (index > view.index()) {

@@ -109,6 +109,10 @@ public final class RequestDriver {
   /**
    * Tries the brokers in turn. Fails with {@link UnreachableException} if none responds.
    *
+   * <p>Later requests carry the metadata index of the response, and a broker that is behind it
+   * rejects them. Otherwise, one call could find a topic on one broker, and the next call could
+   * miss it on another.
+   *
    * @param converter computes the result; a {@link MillraceException} from it fails the attempt
    */
   public <R extends Message, T> CompletableFuture<T> toAnyBroker(
@@ -479,6 +483,7 @@ public final class RequestDriver {
 
     private void convert(R response) {
       authenticationError = null;
+      metadata.advanceIndex(Api.contextOf(response).getMetadataIndex());
       try {
         succeed(this, converter.apply(response));
       } catch (MillraceException e) {

@@ -214,7 +214,6 @@ final class QueueSession {
 
   private Void start(QueueListResponse response) {
     QueueInfo queue = response.getQueues(0);
-    context.metadata().advanceIndex(response.getContext().getMetadataIndex());
     context.metadata().track(queue.getTopic());
     context.metadata().refreshSoon();
     boolean first = receiver == null;
