@@ -129,18 +129,33 @@ public final class MillraceClient implements AutoCloseable {
   /**
    * Waits until a broker has responded, and returns this client.
    *
+   * @param timeout how long to wait, which may be longer than the request timeout
    * @throws UnreachableException on timeout, with the error for each address
    * @throws io.millrace.client.errors.AuthenticationException if TLS or the login fails
    */
   public MillraceClient awaitConnected(Duration timeout) {
-    long timeoutMillis = Checks.millis("timeout", timeout, 0);
+    Deadline deadline = Deadline.after(Checks.millis("timeout", timeout, 0));
+    do {
+      if (refreshMetadata(deadline)) {
+        return this;
+      }
+    } while (deadline.remainingMillis() > 0);
+    throw new UnreachableException(
+        "no broker responded within " + deadline.timeoutMillis() + " ms",
+        context.metadata().failures());
+  }
+
+  /** Returns false if no broker responds before the deadline or within the request timeout. */
+  private boolean refreshMetadata(Deadline deadline) {
     try {
-      context.metadata().refresh().get(timeoutMillis, TimeUnit.MILLISECONDS);
-      return this;
+      context.metadata().refresh().get(deadline.remainingMillis(), TimeUnit.MILLISECONDS);
+      return true;
     } catch (TimeoutException e) {
-      throw new UnreachableException(
-          "no broker responded within " + timeoutMillis + " ms", context.metadata().failures());
+      return false;
     } catch (ExecutionException e) {
+      if (e.getCause() instanceof UnreachableException) {
+        return false;
+      }
       if (e.getCause() instanceof MillraceException failure) {
         throw failure;
       }

@@ -119,6 +119,21 @@ class ClientTest {
   }
 
   @Test
+  void awaitConnectedWaitsLongerThanTheRequestTimeout() {
+    cluster.brokersDown();
+    try (MillraceClient client = MillraceClient.connect(quick())) {
+      var connected =
+          CompletableFuture.supplyAsync(() -> client.awaitConnected(Duration.ofHours(1)));
+      for (int timeouts = 0; timeouts < 3; timeouts++) {
+        assertThat(failure(client.admin().listTopics())).isInstanceOf(UnreachableException.class);
+      }
+      cluster.brokersUp();
+
+      assertThat(get(connected)).isSameAs(client);
+    }
+  }
+
+  @Test
   void oneReachableBootstrapAddressIsEnough() {
     cluster.broker(1).stop();
     cluster.broker(2).stop();
