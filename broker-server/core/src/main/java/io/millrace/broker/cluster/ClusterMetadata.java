@@ -269,9 +269,9 @@ public final class ClusterMetadata implements MetadataService {
   }
 
   private AlterTopicResponse alterResponse(String name, int partitions, MetadataResult result) {
+    MetadataState state = state(); // Read first, so that the response's index covers the topic.
     var response = AlterTopicResponse.newBuilder().setContext(context(result));
     if (MetadataResults.isDone(result)) {
-      MetadataState state = state();
       TopicEntry topic = state.topic(name);
       if (state.index() < result.getIndex()) {
         response.setContext(inProgress(name, "changed", NOT_APPLIED));

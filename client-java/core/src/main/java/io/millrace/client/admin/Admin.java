@@ -22,8 +22,8 @@ import org.jspecify.annotations.Nullable;
  * IllegalArgumentException}. Futures complete on the client's callback thread within the request
  * timeout, retries included, and fail with a {@link io.millrace.common.MillraceException}.
  *
- * <p>A topic's settings and replicas are never older than in an earlier result of the same client,
- * although each call may go to another broker.
+ * <p>Each call may go to another broker. A topic's settings and replicas are still never older than
+ * in a result that this client received before the call.
  *
  * <p>Creating or deleting a topic is not retried once it may have taken effect. If the error's
  * outcome is unknown, check with {@link #describeTopic}. Declaring is always safe to repeat.
