@@ -89,7 +89,7 @@ public final class ConnectOptions {
 
   /**
    * Like {@link #connect(CommandContext)}, with another client id and another timeout for the
-   * requests that follow. The wait for the first response stays as long.
+   * client's requests. It still waits {@link #requestTimeout()} for the first response.
    */
   public MillraceClient connect(CommandContext context, String clientId, Duration timeout) {
     ClientConfig.Builder config;

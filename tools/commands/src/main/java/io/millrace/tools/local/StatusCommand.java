@@ -75,7 +75,7 @@ final class StatusCommand extends Subcommand {
       return new ClusterHealth(brokers, Map.of(), Map.of(), Map.of(), null);
     }
     try (MillraceClient client = cluster.connect(ClientIds.STATUS, ClusterProbe.REQUEST_TIMEOUT)) {
-      awaitLogin(connect, client);
+      connectBeforeProbe(connect, client);
       return probe(client, brokers);
     }
   }
@@ -84,7 +84,7 @@ final class StatusCommand extends Subcommand {
    * Connects before the probe starts, so that a slow start of this JVM does not count against the
    * brokers' time to respond. Throws only if the login is rejected.
    */
-  private void awaitLogin(ConnectOptions connect, MillraceClient client) {
+  private void connectBeforeProbe(ConnectOptions connect, MillraceClient client) {
     try {
       connect.awaitConnected(client, context.progress());
     } catch (AuthenticationException e) {
@@ -97,7 +97,7 @@ final class StatusCommand extends Subcommand {
   private ClusterHealth probeRemote(ConnectOptions connect) throws InterruptedException {
     try (MillraceClient client =
         connect.connect(context, ClientIds.STATUS, ClusterProbe.REQUEST_TIMEOUT)) {
-      var cluster = Calls.await(client.admin().describeCluster(), connect.requestTimeout());
+      var cluster = Calls.await(client.admin().describeCluster(), ClusterProbe.REQUEST_TIMEOUT);
       return probe(client, ClusterHealth.brokersOf(cluster));
     }
   }
