@@ -44,7 +44,10 @@ public interface DiskFile extends Closeable {
     return null;
   }
 
-  /** Returns whether a journal has a copy of the last append, and has not begun to free it. */
+  /**
+   * Returns whether a journal has copied an append to this file, and has not begun to free the last
+   * copy that it made.
+   */
   default boolean hasCopyInJournal() {
     return false;
   }
