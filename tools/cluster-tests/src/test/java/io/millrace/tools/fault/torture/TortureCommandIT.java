@@ -46,7 +46,7 @@ class TortureCommandIT {
                 "--report=" + report);
 
     assertThat(run.exitCode()).as(run.out() + run.err()).isZero();
-    assertThat(run.err()).contains("skipping", "FULL_DISK");
+    assertThat(run.err()).contains("skipping", "FULL_DISK", "no more faults");
     assertThat(report).content().contains(">ok: ").containsPattern(">(kill|pause|wipe) [123]<");
     try (Stream<Path> files = Files.list(home)) {
       var cluster =

@@ -183,7 +183,7 @@ public final class TortureCommand extends Subcommand {
       local.up(List.of("-XX:TieredStopAtLevel=1"), TestCluster.RECOVERY_TIMEOUT, progress);
       Stream<Step> schedule =
           Step.random(seed, faults)
-              .takeWhile(step -> hasTimeLeft())
+              .takeWhile(step -> continueFaults())
               .peek(
                   step ->
                       progress.step(
@@ -196,11 +196,18 @@ public final class TortureCommand extends Subcommand {
     }
   }
 
-  /** The duration starts at the first fault, so that a slow startup cannot use it up. */
-  private boolean hasTimeLeft() {
+  /**
+   * Returns whether there is time for another fault, and otherwise announces the final checks. The
+   * duration starts at the first fault, so that a slow startup cannot use it up.
+   */
+  private boolean continueFaults() {
     if (elapsed == null) {
       elapsed = Stopwatch.start();
     }
-    return !signalled && !elapsed.hasElapsed(duration);
+    if (signalled || elapsed.hasElapsed(duration)) {
+      progress().step("no more faults; draining the queues and checking, which can take minutes");
+      return false;
+    }
+    return true;
   }
 }
