@@ -4,6 +4,7 @@
  */
 module io.millrace.client {
   requires java.logging;
+  requires java.sql;
   requires jdk.unsupported;
   requires org.slf4j;
   requires static jdk.jfr;

@@ -233,6 +233,7 @@ public record QueueApis(
     checkRange(
         "the length of the consumer's name", header.getConsumer().length(), 0, MAX_CONSUMER_CHARS);
     checkRange("max_records", header.getMaxRecords(), 0, Integer.MAX_VALUE);
+    checkRange("max_redeliveries", header.getMaxRedeliveries(), 0, Integer.MAX_VALUE);
     checkRange("max_bytes", header.getMaxBytes(), 0, Integer.MAX_VALUE);
     checkRange("min_priority", header.getMinPriorityValue(), 0, QueuePriority.PRIORITY_HIGH_VALUE);
     if (header.getLease() == 0 && header.getMaxRecords() > 0) {

@@ -327,8 +327,8 @@ public final class MillraceClient implements AutoCloseable {
   }
 
   private <M extends AbstractGroupMember<?, ?>> M start(M member) {
-    consumers.add(member);
-    member.start(() -> consumers.remove(member));
+    consumers.add(member.closer());
+    member.start(() -> consumers.remove(member.closer()));
     if (closeBegun.get()) {
       member.close(Duration.ZERO);
       checkOpen();
@@ -400,10 +400,10 @@ public final class MillraceClient implements AutoCloseable {
       Handler<QueueRecord<K, V>> handler) {
     checkOpen();
     return register(
-        new QueueWorkers<>(
+        QueueWorkers.start(
             context,
             queueJobs,
-            config,
+            Checks.notNull("config", config),
             new RecordDecoder<>(keys, values),
             handler,
             consumers::remove));
@@ -437,20 +437,33 @@ public final class MillraceClient implements AutoCloseable {
 
   /**
    * Closes all consumers, producers, readers and connections, and aborts open transactions. May be
-   * called from a callback, and more than once.
+   * called from a callback, and more than once. When called from a handler, this method returns
+   * immediately, and closing continues in the background after that handler has returned.
    *
    * @param timeout the total time to wait for running handlers and unacknowledged records. If
    *     brokers do not respond, the last requests of the consumers take about two seconds more.
    */
   public void close(Duration timeout) {
     long timeoutMillis = Checks.millis("timeout", timeout, 0);
+    boolean inHandler = consumers.stream().anyMatch(StagedClose::isInHandler);
     if (!closeBegun.compareAndSet(false, true)) {
-      awaitOtherClose(timeoutMillis);
+      awaitOtherClose(inHandler ? 0 : timeoutMillis);
       return;
     }
     Deadline deadline = Deadline.after(timeoutMillis);
+    List<StagedClose> members = List.copyOf(consumers);
+    if (inHandler) {
+      members.forEach(StagedClose::beginClose);
+      Thread thread = new Thread(() -> close(members, deadline), "millrace-close");
+      thread.setDaemon(false); // The JVM must not exit before the last commit.
+      thread.start();
+    } else {
+      close(members, deadline);
+    }
+  }
+
+  private void close(List<StagedClose> members, Deadline deadline) {
     try {
-      List<StagedClose> members = List.copyOf(consumers);
       members.forEach(StagedClose::beginClose);
       members.forEach(member -> member.drain(deadline.remainingMillis()));
       members.forEach(member -> member.close(Duration.ofMillis(deadline.remainingMillis())));

@@ -51,7 +51,7 @@ class ConsumerFailuresTest extends ConsumerFixture {
             record -> {
               if (value(record).equals("a1")) {
                 calls.incrementAndGet();
-                throw new io.millrace.client.errors.RetryableFailureException("down");
+                throw new IllegalStateException("down");
               }
               see(record);
             });
@@ -70,8 +70,8 @@ class ConsumerFailuresTest extends ConsumerFixture {
     assertThat(headers.originPartition()).isZero();
     assertThat(headers.originOffset()).isZero();
     assertThat(headers.attempts()).isEqualTo(2);
-    assertThat(headers.kind()).isEqualTo(FailureKind.RETRYABLE);
-    assertThat(headers.reason()).contains("RetryableFailureException: down");
+    assertThat(headers.kind()).isEqualTo(FailureKind.UNKNOWN);
+    assertThat(headers.reason()).contains("IllegalStateException: down");
     assertThat(headers.stack()).contains("ConsumerFailuresTest");
     assertThat(headers.firstFailureMillis()).isBetween(1L, headers.lastFailureMillis());
   }
@@ -161,7 +161,7 @@ class ConsumerFailuresTest extends ConsumerFixture {
             record -> {
               inHandler.countDown();
               goOn.await();
-              throw new io.millrace.client.errors.RetryableFailureException("down");
+              throw new IllegalStateException("down");
             });
     inHandler.await();
     Thread closing = new Thread(() -> consumer.close(Duration.ofHours(1)));
@@ -233,32 +233,5 @@ class ConsumerFailuresTest extends ConsumerFixture {
     assertThatThrownBy(() -> consumer.poll(Duration.ofHours(1)))
         .hasMessageContaining("offset 0 of one-0");
     assertThat(committed("one", 0)).isZero();
-  }
-
-  @Test
-  void outageSlowsDownWithoutDroppingRecords() {
-    produce("one", 0, 0, 40);
-    AtomicBoolean down = new AtomicBoolean(true);
-    Subscription consumer =
-        client.subscribe(
-            config("one")
-                .failurePolicy(
-                    FailurePolicy.builder()
-                        .finalAction(FailurePolicy.Action.DROP)
-                        .maxAttempts(1_000_000)
-                        .backoff(Duration.ofMillis(1), Duration.ofMillis(10))
-                        .build())
-                .build(),
-            record -> {
-              if (down.get()) {
-                throw new io.millrace.client.errors.RetryableFailureException("down");
-              }
-              see(record);
-            });
-    await().until(() -> consumer.problem().orElse("").contains("slowed down"));
-    down.set(false);
-    await().until(() -> seen.size() == 40);
-    assertThat(consumer.stats().dropped()).isZero();
-    assertThat(consumer.stats().slowdowns()).isPositive();
   }
 }

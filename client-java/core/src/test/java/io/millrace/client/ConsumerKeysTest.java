@@ -9,7 +9,6 @@ import io.millrace.client.consumer.ConsumerConfig;
 import io.millrace.client.consumer.FailurePolicy;
 import io.millrace.client.consumer.Subscription;
 import io.millrace.client.errors.PostponedException;
-import io.millrace.client.errors.RetryableFailureException;
 import io.millrace.client.producer.Producer;
 import io.millrace.protocol.topic.ProcessedRanges;
 import java.time.Duration;
@@ -84,7 +83,7 @@ class ConsumerKeysTest extends ConsumerFixture {
             config,
             record -> {
               if (value(record).startsWith("bad")) {
-                throw new RetryableFailureException("down");
+                throw new IllegalStateException("down");
               }
               see(record);
             });

@@ -280,41 +280,6 @@ class ConsumerMembershipTest extends ConsumerFixture {
   }
 
   @Test
-  void leavesOnHandlerTimeoutAndRejoins() {
-    produce("one", 0, 0, 2);
-    AtomicInteger interrupted = new AtomicInteger();
-    CountDownLatch goOn = new CountDownLatch(1);
-    ConsumerConfig config =
-        config("one")
-            .sessionTimeout(Duration.ofMillis(1_500))
-            .commitInterval(Duration.ofMillis(10))
-            .handlerTimeout(Duration.ofMillis(200))
-            .leaveOnHandlerTimeout(true)
-            .build();
-    Subscription consumer =
-        client.subscribe(
-            config,
-            record -> {
-              see(record);
-              if (seen.size() == 1) {
-                try {
-                  goOn.await();
-                } catch (InterruptedException e) {
-                  interrupted.incrementAndGet();
-                  goOn.await();
-                }
-              }
-            });
-    await().until(() -> interrupted.get() == 1);
-    await().until(() -> cluster.members("g").isEmpty());
-    assertThat(consumer.health()).contains("out of the group").contains("handling offset 0");
-    goOn.countDown();
-    await().until(() -> committed("one", 0) == 2);
-    assertThat(seen).containsExactly("v0", "v0", "v1");
-    assertThat(consumer.stats().staleResults()).isEqualTo(1);
-  }
-
-  @Test
   void staticMemberReplacesItsPredecessor() {
     ConsumerConfig config = config("t").instanceId("one").build();
     Subscription old = client.subscribe(config, this::see);

@@ -10,7 +10,6 @@ import io.millrace.client.consumer.GroupMember;
 import io.millrace.client.consumer.Prefetch;
 import io.millrace.client.consumer.Subscription;
 import io.millrace.client.errors.PermanentFailureException;
-import io.millrace.client.errors.RetryableFailureException;
 import io.millrace.client.producer.Producer;
 import io.millrace.client.serialization.Serde;
 import io.millrace.client.serialization.Serdes;
@@ -73,7 +72,7 @@ class ConsumerPoisonTest extends ConsumerFixture {
     RuntimeException failure =
         policy == Policy.DEAD_LETTER
             ? new PermanentFailureException("poison")
-            : new RetryableFailureException("poison");
+            : new IllegalStateException("poison");
     CountDownLatch others = new CountDownLatch(OTHERS);
     Subscription consumer =
         client.subscribe(

@@ -11,7 +11,6 @@ import io.millrace.client.consumer.ConsumerRecord;
 import io.millrace.client.consumer.FailurePolicy;
 import io.millrace.client.consumer.Prefetch;
 import io.millrace.client.consumer.Subscription;
-import io.millrace.client.errors.RetryableFailureException;
 import io.millrace.client.fake.FakeCluster;
 import io.millrace.client.internal.util.ManualClock;
 import io.millrace.client.producer.Producer;
@@ -221,7 +220,7 @@ class ConsumerProperties {
       LockSupport.parkNanos(chance.nextInt(300_000));
     }
     if (chance.nextInt(20) == 0) {
-      throw new RetryableFailureException("random failure");
+      throw new IllegalStateException("random failure");
     }
     List<Integer> numbers =
         handled.computeIfAbsent(new String(record.key(), UTF_8), k -> new ArrayList<>());

@@ -92,7 +92,7 @@ class HeadersTest {
     List<Header> own = List.of(new Header("x", "1".getBytes(UTF_8)), new Header("x", null));
     FailureHeaders first =
         new FailureHeaders(
-            "orders", 3, 77, 1_000, "g", 3, FailureKind.RETRYABLE, "down", "stack", 5, 6);
+            "orders", 3, 77, 1_000, "g", 3, FailureKind.UNKNOWN, "down", "stack", 5, 6);
     List<Header> once = first.addTo(own);
     assertThat(FailureHeaders.of(record(once))).isEqualTo(first);
     assertThat(FailureHeaders.without(once)).isEqualTo(own);
@@ -180,7 +180,7 @@ class HeadersTest {
   @Test
   void handlersDoNotSeeWhatSteeredTheDelivery() throws IOException {
     var decoder = new RecordDecoder<>(Serdes.bytes(), Serdes.bytes());
-    assertThat(decoder.decode(consumed()).headers())
+    assertThat(decoder.decode(consumed(), 1).headers())
         .extracting(Header::key)
         .containsExactly("message-id", "trace");
   }

@@ -2,12 +2,9 @@ package io.millrace.jdbc;
 
 import io.millrace.client.consumer.ConsumerRecord;
 import io.millrace.client.consumer.RecordHandler;
-import io.millrace.client.errors.PostponedException;
-import io.millrace.client.errors.RetryableFailureException;
 import io.millrace.client.producer.StandardHeaders;
 import java.sql.Connection;
 import java.sql.SQLException;
-import java.sql.SQLTransientConnectionException;
 import java.time.Duration;
 import java.util.Objects;
 import java.util.concurrent.atomic.AtomicLong;
@@ -71,9 +68,9 @@ public final class IdempotentHandler {
   }
 
   /**
-   * Returns a handler that applies each new record in a transaction of its own. While the database
-   * is unreachable, it postpones records, so an outage creates no dead letters. A deadlock or a
-   * serialization failure is retryable. For a queue, call it with {@code job.record()}.
+   * Returns a handler that applies each new record in a transaction of its own. The default
+   * classifier pauses the consumer while the database is unreachable, so an outage creates no dead
+   * letters. For a queue, call it with {@code job.record()}.
    */
   public <K, V> RecordHandler<K, V> handler(DataSource dataSource, Effect<K, V> effect) {
     Objects.requireNonNull(dataSource, "dataSource");
@@ -81,8 +78,6 @@ public final class IdempotentHandler {
     return record -> {
       try (Connection connection = dataSource.getConnection()) {
         applyOnce(connection, record, effect);
-      } catch (SQLException e) {
-        throw classify(e);
       }
     };
   }
@@ -98,19 +93,6 @@ public final class IdempotentHandler {
       }
       connection.commit();
     }
-  }
-
-  /**
-   * SQLSTATE 08 is a connection error, 53300 too many connections, 57P a shutdown, 40 a conflict.
-   */
-  private static Exception classify(SQLException e) {
-    String state = String.valueOf(e.getSQLState());
-    if (e instanceof SQLTransientConnectionException || state.matches("08...|53300|57P..")) {
-      return new PostponedException("the database is unavailable: " + e.getMessage());
-    }
-    return state.startsWith("40")
-        ? new RetryableFailureException(String.valueOf(e.getMessage()), e)
-        : e;
   }
 
   /**

@@ -6,6 +6,7 @@ import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.millrace.client.consumer.SubscriptionControl;
 import io.millrace.common.MillraceException;
 import java.time.Duration;
+import java.util.List;
 import java.util.Optional;
 import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
@@ -32,6 +33,7 @@ public final class Listener {
 
   private final String id;
   private final boolean autoStartup;
+  private final ListenerMethod method;
   private final Supplier<SubscriptionControl> subscribe;
   private final EndAction afterEnd;
 
@@ -46,9 +48,14 @@ public final class Listener {
   private @Nullable String failure;
 
   Listener(
-      String id, boolean autoStartup, Supplier<SubscriptionControl> subscribe, EndAction afterEnd) {
+      String id,
+      boolean autoStartup,
+      ListenerMethod method,
+      Supplier<SubscriptionControl> subscribe,
+      EndAction afterEnd) {
     this.id = id;
     this.autoStartup = autoStartup;
+    this.method = method;
     this.subscribe = subscribe;
     this.afterEnd = afterEnd;
   }
@@ -65,6 +72,11 @@ public final class Listener {
 
   boolean autoStartup() {
     return autoStartup;
+  }
+
+  /** Returns the threads that are in the annotated method. */
+  List<Thread> callers() {
+    return method.callers();
   }
 
   /** Starts a listener that is stopped or has failed, and otherwise does nothing. */

@@ -145,6 +145,7 @@ final class ListenerFactory {
         annotation.id(),
         config.group(),
         annotation.autoStartup(),
+        method,
         () -> subscribe(config, keys, values, method));
   }
 
@@ -201,6 +202,7 @@ final class ListenerFactory {
         annotation.id(),
         config.queue(),
         annotation.autoStartup(),
+        method,
         () -> subscribe(config, keys, values, method));
   }
 
@@ -258,12 +260,16 @@ final class ListenerFactory {
   }
 
   private Listener listener(
-      String id, String defaultId, String autoStartup, Supplier<SubscriptionControl> subscribe) {
+      String id,
+      String defaultId,
+      String autoStartup,
+      ListenerMethod method,
+      Supplier<SubscriptionControl> subscribe) {
     boolean starts =
         optional(autoStartup)
             .map(text -> DefaultConversionService.getSharedInstance().convert(text, Boolean.class))
             .orElse(properties.autoStartup());
-    return new Listener(optional(id).orElse(defaultId), starts, subscribe, afterEnd);
+    return new Listener(optional(id).orElse(defaultId), starts, method, subscribe, afterEnd);
   }
 
   private Optional<Executor> executor(String bean, String name) {

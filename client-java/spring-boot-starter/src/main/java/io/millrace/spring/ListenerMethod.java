@@ -4,18 +4,28 @@ import static java.util.Objects.requireNonNull;
 import static org.springframework.core.annotation.AnnotatedElementUtils.hasAnnotation;
 
 import io.millrace.client.consumer.ConsumerRecord;
+import io.millrace.client.errors.PartialBatchException;
 import io.millrace.client.queue.QueueRecord;
+import java.lang.reflect.AnnotatedElement;
 import java.lang.reflect.InvocationTargetException;
 import java.lang.reflect.Method;
 import java.lang.reflect.Modifier;
 import java.util.ArrayList;
+import java.util.HashMap;
+import java.util.HashSet;
+import java.util.IdentityHashMap;
 import java.util.List;
+import java.util.Map;
+import java.util.Set;
 import java.util.concurrent.CompletionStage;
+import java.util.concurrent.ConcurrentHashMap;
 import java.util.function.Function;
 import org.jspecify.annotations.Nullable;
 import org.springframework.aop.support.AopUtils;
 import org.springframework.core.KotlinDetector;
 import org.springframework.core.ResolvableType;
+import org.springframework.core.annotation.MergedAnnotations;
+import org.springframework.core.annotation.MergedAnnotations.SearchStrategy;
 import org.springframework.scheduling.annotation.Async;
 import org.springframework.util.ReflectionUtils;
 
@@ -27,6 +37,10 @@ final class ListenerMethod {
   private final ResolvableType parameter;
   private final boolean takesRecord;
   private final boolean batch;
+  private final boolean transactional;
+
+  /** The threads that are in the method. */
+  private final Set<Thread> callers = ConcurrentHashMap.newKeySet();
 
   /**
    * @param recordType the class of the whole record, which the method may take instead of the value
@@ -65,6 +79,7 @@ final class ListenerMethod {
       throw new IllegalArgumentException("a listener for a list of records needs batch = true");
     }
     this.batch = batch;
+    this.transactional = isTransactional(declared) || isTransactional(target);
     this.parameter = batch ? element : type;
     this.takesRecord = parameter.toClass() == recordType;
     if (!takesRecord
@@ -72,6 +87,16 @@ final class ListenerMethod {
       throw new IllegalArgumentException("this listener's records are " + recordType.getName());
     }
     ReflectionUtils.makeAccessible(method);
+  }
+
+  /** Compares names, because the application may have neither Spring's nor Jakarta's annotation. */
+  private static boolean isTransactional(AnnotatedElement element) {
+    return MergedAnnotations.from(element, SearchStrategy.TYPE_HIERARCHY).stream()
+        .anyMatch(annotation -> annotation.getType().getSimpleName().equals("Transactional"));
+  }
+
+  List<Thread> callers() {
+    return List.copyOf(callers);
   }
 
   boolean isBatch() {
@@ -102,15 +127,39 @@ final class ListenerMethod {
 
   /** Passes a list that the method may change, for example to sort it. */
   <R> void invokeBatch(List<R> records, Function<R, Object> valueOf) throws Exception {
-    call(new ArrayList<>(takesRecord ? records : records.stream().map(valueOf).toList()));
+    List<?> arguments = takesRecord ? records : records.stream().map(valueOf).toList();
+    try {
+      call(new ArrayList<>(arguments));
+    } catch (PartialBatchException e) {
+      if (transactional) {
+        // Acknowledging the other records would lose them, because their work is rolled back.
+        throw new IllegalStateException("the transaction of the whole batch has failed", e);
+      }
+      if (takesRecord) {
+        throw e;
+      }
+      // The method has named values. Records with equal values cannot be told apart, so all fail.
+      Map<Object, Throwable> byValue = new HashMap<>(e.failures());
+      if (!new HashSet<>(arguments).containsAll(byValue.keySet())) {
+        throw e;
+      }
+      Map<R, Throwable> byRecord = new IdentityHashMap<>();
+      for (R record : records) {
+        byRecord.compute(record, (key, none) -> byValue.get(valueOf.apply(record)));
+      }
+      throw new PartialBatchException(byRecord);
+    }
   }
 
   private @Nullable CompletionStage<?> call(@Nullable Object argument) throws Exception {
+    callers.add(Thread.currentThread());
     try {
       return (CompletionStage<?>) method.invoke(bean, argument);
     } catch (InvocationTargetException e) {
       ReflectionUtils.rethrowException(e.getCause());
       throw e;
+    } finally {
+      callers.remove(Thread.currentThread());
     }
   }
 }

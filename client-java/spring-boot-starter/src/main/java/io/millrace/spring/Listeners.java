@@ -5,10 +5,15 @@ import io.millrace.client.admin.QueueSpec;
 import io.millrace.client.admin.TopicSpec;
 import io.millrace.client.metrics.Instrumentation;
 import io.millrace.spring.Listener.State;
+import java.lang.management.ManagementFactory;
+import java.lang.management.ThreadInfo;
 import java.time.Duration;
+import java.util.LinkedHashMap;
 import java.util.List;
+import java.util.Map;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Executor;
+import java.util.concurrent.TimeUnit;
 import org.jspecify.annotations.Nullable;
 import org.springframework.context.ConfigurableApplicationContext;
 import org.springframework.context.SmartLifecycle;
@@ -29,6 +34,8 @@ public final class Listeners implements SmartLifecycle {
 
   /** The web server has the phase {@code DEFAULT_PHASE - 2048}. */
   private static final int PHASE = DEFAULT_PHASE - 4096;
+
+  private static final long STOP_CHECK_MILLIS = 50;
 
   private final ConfigurableApplicationContext context;
   private final MillraceClient client;
@@ -131,11 +138,34 @@ public final class Listeners implements SmartLifecycle {
   }
 
   private void stopAll(Duration timeout) {
+    listeners.forEach(Listener::pause); // None may start a record after this method has returned.
     Executor threads = task -> new Thread(task, "millrace-close").start();
-    listeners.stream()
-        .map(listener -> CompletableFuture.runAsync(() -> listener.stop(timeout), threads))
-        .toList()
-        .forEach(CompletableFuture::join);
+    Map<Listener, CompletableFuture<Void>> stops = new LinkedHashMap<>();
+    listeners.forEach(
+        each -> stops.put(each, CompletableFuture.runAsync(() -> each.stop(timeout), threads)));
+    stops.forEach(Listeners::awaitStop);
+  }
+
+  /**
+   * Waits until a listener has stopped, or until only this thread holds that up. That happens when
+   * a listener closes the context: its record is acknowledged in the background after it returns.
+   */
+  private static void awaitStop(Listener listener, CompletableFuture<Void> stop) {
+    while (!stop.isDone()) {
+      List<Thread> callers = listener.callers();
+      if (!callers.isEmpty() && callers.stream().allMatch(Listeners::waitsForThisThread)) {
+        return;
+      }
+      stop.copy().completeOnTimeout(null, STOP_CHECK_MILLIS, TimeUnit.MILLISECONDS).join();
+    }
+    stop.join();
+  }
+
+  /** A second listener that closes the context waits for a lock that the first one holds. */
+  private static boolean waitsForThisThread(Thread caller) {
+    ThreadInfo info = ManagementFactory.getThreadMXBean().getThreadInfo(caller.getId());
+    return caller == Thread.currentThread()
+        || (info != null && info.getLockOwnerId() == Thread.currentThread().getId());
   }
 
   @Override

@@ -10,7 +10,6 @@ import io.millrace.client.MillraceClient;
 import io.millrace.client.admin.OffsetSpec;
 import io.millrace.client.consumer.ConsumerConfig;
 import io.millrace.client.consumer.Subscription;
-import io.millrace.client.errors.RetryableFailureException;
 import java.util.List;
 import java.util.concurrent.atomic.AtomicInteger;
 import org.junit.jupiter.api.Test;
@@ -132,7 +131,7 @@ class GroupCommandIT {
             client.subscribe(
                 ConsumerConfig.builder("stuck", "stuck").start(OffsetSpec.earliest()).build(),
                 record -> {
-                  throw new RetryableFailureException("the database is gone");
+                  throw new IllegalStateException("the database is gone");
                 })) {
       await()
           .untilAsserted(

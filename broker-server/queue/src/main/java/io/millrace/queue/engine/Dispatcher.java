@@ -41,7 +41,7 @@ import io.millrace.queue.state.QueueState;
 import io.millrace.queue.state.Queues;
 import java.io.UncheckedIOException;
 import java.nio.ByteBuffer;
-import java.util.EnumMap;
+import java.util.LinkedHashMap;
 import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.Map;
@@ -110,8 +110,8 @@ public final class Dispatcher implements PartitionChooser.Candidate {
   private final QueueLog log;
   private final ChangeBatcher batcher;
 
-  /** The waiting polls, by the lowest priority that ends their wait. */
-  private final Map<QueuePriority, Set<Poll>> polls = new EnumMap<>(QueuePriority.class);
+  /** The waiting polls, by what ends their wait. */
+  private final Map<Poll.Demand, Set<Poll>> polls = new LinkedHashMap<>();
 
   /** Null until the opening entry is committed. */
   private @Nullable QueueEngine engine;
@@ -369,7 +369,7 @@ public final class Dispatcher implements PartitionChooser.Candidate {
     } else if (polls.values().stream().mapToInt(Set::size).sum() >= MAX_POLLS) {
       poll.fail(ErrorCode.THROTTLED, MAX_POLLS + " polls are waiting for " + this);
     } else {
-      polls.computeIfAbsent(poll.minPriority(), priority -> new LinkedHashSet<>()).add(poll);
+      polls.computeIfAbsent(poll.demand(), demand -> new LinkedHashSet<>()).add(poll);
     }
   }
 
@@ -383,22 +383,27 @@ public final class Dispatcher implements PartitionChooser.Candidate {
 
   @Override
   public boolean hasReady(QueuePriority priority) {
-    return closeReason == null && !batcher.isCongested() && !peek(priority, 1).isEmpty();
+    return hasReady(priority, true);
   }
 
-  private List<Long> peek(QueuePriority priority, int maxCount) {
+  boolean hasReady(QueuePriority priority, boolean withRedeliveries) {
+    return closeReason == null
+        && !batcher.isCongested()
+        && !peek(priority, 1, withRedeliveries ? 1 : 0).isEmpty();
+  }
+
+  private List<Long> peek(QueuePriority priority, int maxCount, int maxRedeliveries) {
     long end = partition.highWatermark();
-    return engine()
-        .peek(priority, maxCount, queue.getSettings().getOrdered() ? barrier.limit(end) : end);
+    long limit = queue.getSettings().getOrdered() ? barrier.limit(end) : end;
+    return engine().peek(priority, maxCount, maxRedeliveries, limit);
   }
 
   private void servePolls() {
-    polls.forEach(
-        (minPriority, waiting) -> {
-          while (!waiting.isEmpty() && PartitionChooser.hasReadyFrom(minPriority, List.of(this))) {
-            waiting.iterator().next().serveIfReady();
-          }
-        });
+    for (Set<Poll> waiting : List.copyOf(polls.values())) {
+      while (!waiting.isEmpty() && waiting.iterator().next().isReadyAt(List.of(this))) {
+        waiting.iterator().next().serveIfReady();
+      }
+    }
   }
 
   /** Responds to a poll with the records of a turn, and returns how many it has leased. */
@@ -454,6 +459,7 @@ public final class Dispatcher implements PartitionChooser.Candidate {
                             .setPriority(turn.priority())
                             .setSuspect(suspect)
                             .setLastAttempt(lastAttempt)
+                            .setMaxAttempts(queue.getSettings().getMaxAttempts())
                             .setLeaseMillis(millis);
                     poll.response.complete(
                         new Received(response.build(), selection.batches(), release));
@@ -468,7 +474,8 @@ public final class Dispatcher implements PartitionChooser.Candidate {
 
   /** Sorts after applying the byte limit, so that the order does not change which records go. */
   private QueueLog.Selection select(Poll poll, Turn turn, long maxBytes) {
-    var selection = log.select(peek(turn.priority(), turn.maxRecords()), maxBytes);
+    var selection =
+        log.select(peek(turn.priority(), turn.maxRecords(), poll.maxRedeliveries()), maxBytes);
     List<Long> offsets = selection.offsets();
     List<Long> wanted = poll.ascending ? offsets.stream().sorted().toList() : offsets;
     return wanted.equals(offsets) ? selection : log.select(wanted, Long.MAX_VALUE);

@@ -21,6 +21,18 @@ public final class Poll {
   private static final int MAX_WAIT_MILLIS = 60_000;
   private static final int MAX_RESPONSE_RECORDS = 10_000;
 
+  /** What ends the wait of a poll. */
+  record Demand(QueuePriority minPriority, boolean takesRedeliveries) {}
+
+  /** A partition, without the records that the poll does not take. */
+  private record View(Dispatcher dispatcher, boolean withRedeliveries)
+      implements PartitionChooser.Candidate {
+    @Override
+    public boolean hasReady(QueuePriority priority) {
+      return dispatcher.hasReady(priority, withRedeliveries);
+    }
+  }
+
   final QueueReceiveRequest request;
 
   /** Whether the leased records must be in offset order, instead of the order of their turns. */
@@ -74,14 +86,27 @@ public final class Poll {
         };
   }
 
-  QueuePriority minPriority() {
-    return request.getMinPriority();
+  Demand demand() {
+    return new Demand(request.getMinPriority(), maxRedeliveries() > 0);
+  }
+
+  int maxRedeliveries() {
+    return request.hasMaxRedeliveries() ? request.getMaxRedeliveries() : Integer.MAX_VALUE;
+  }
+
+  /** Returns whether one of these partitions has what the poll waits for. */
+  boolean isReadyAt(List<Dispatcher> partitions) {
+    return PartitionChooser.hasReadyFrom(request.getMinPriority(), viewsOf(partitions));
+  }
+
+  private List<View> viewsOf(List<Dispatcher> partitions) {
+    return partitions.stream().map(each -> new View(each, maxRedeliveries() > 0)).toList();
   }
 
   /** Ends the poll if one of its partitions has what it waits for. */
   void serveIfReady() {
     dispatchers.forEach(Dispatcher::refresh);
-    if (taken || !PartitionChooser.hasReadyFrom(minPriority(), dispatchers)) {
+    if (taken || !isReadyAt(dispatchers)) {
       return;
     }
     int wanted = Math.min(request.getMaxRecords(), MAX_RESPONSE_RECORDS);
@@ -92,7 +117,8 @@ public final class Poll {
       dispatchers
           .get(0)
           .chooser
-          .serve(dispatchers, wanted, (chosen, turn) -> chosen.serve(this, turn));
+          .serve(
+              viewsOf(dispatchers), wanted, (chosen, turn) -> chosen.dispatcher.serve(this, turn));
     }
   }
 
@@ -122,6 +148,6 @@ public final class Poll {
     // A new metadata index makes the client look for added partitions.
     return QueueReceiveResponse.newBuilder()
         .setContext(ResponseContext.newBuilder().setMetadataIndex(metadata.state().index()))
-        .setReadyPriority(PartitionChooser.highestReady(dispatchers));
+        .setReadyPriority(PartitionChooser.highestReady(viewsOf(dispatchers)));
   }
 }

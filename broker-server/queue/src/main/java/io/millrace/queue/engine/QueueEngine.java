@@ -351,7 +351,7 @@ public final class QueueEngine implements AutoCloseable {
    * Returns the records of one priority to lease next. First deliveries are below {@code
    * endOffset}. A suspect, or a record with one attempt left, is returned alone.
    */
-  List<Long> peek(QueuePriority priority, int maxCount, long endOffset) {
+  List<Long> peek(QueuePriority priority, int maxCount, int maxRedeliveries, long endOffset) {
     if (index.hasOverdueExpiries(now)) {
       return List.of();
     }
@@ -359,7 +359,7 @@ public final class QueueEngine implements AutoCloseable {
     boolean allBlocked =
         !index.overtakers().isEmpty() && index.overtakers().size() == state.deliveries().size();
     int maxFresh = isFull() && !allBlocked ? 0 : roomFor(maxCount);
-    List<Long> next = index.ready().peek(priority, maxCount, maxFresh, endOffset);
+    List<Long> next = index.ready().peek(priority, maxCount, maxRedeliveries, maxFresh, endOffset);
     for (int i = 0; i < next.size() && !due.isEmpty(); i++) {
       if (isSuspect(next.get(i)) || hasOneAttemptLeft(next.get(i))) {
         return next.subList(0, Math.max(1, i));
@@ -389,6 +389,21 @@ public final class QueueEngine implements AutoCloseable {
    * Leases a prefix of the result of {@link #peek}, and returns the delivery counts in that order.
    */
   List<AcquiredRange> lease(List<Long> offsets, long lease, String consumer, long millis) {
+    List<AcquiredRange.Builder> ranges = new ArrayList<>();
+    AcquiredRange.Builder last = null;
+    for (long offset : offsets) {
+      Delivery previous = state.delivery(offset);
+      int count = previous == null ? 1 : previous.getAttempts() + 1;
+      if (last == null
+          || last.getRangeBuilder().getEnd() != offset
+          || last.getDeliveryCount() != count
+          || last.getRedelivered() != (previous != null)) {
+        last = AcquiredRange.newBuilder().setDeliveryCount(count).setRedelivered(previous != null);
+        last.getRangeBuilder().setFirst(offset);
+        ranges.add(last);
+      }
+      last.getRangeBuilder().setEnd(offset + 1);
+    }
     update(
         offsets,
         previous ->
@@ -398,19 +413,6 @@ public final class QueueEngine implements AutoCloseable {
                 .setConsumer(consumer)
                 .setLeaseMillis(millis)
                 .setUntilMillis(now.cluster() + millis));
-    List<AcquiredRange.Builder> ranges = new ArrayList<>();
-    AcquiredRange.Builder last = null;
-    for (long offset : offsets) {
-      int count = requireNonNull(state.delivery(offset)).getAttempts();
-      if (last == null
-          || last.getRangeBuilder().getEnd() != offset
-          || last.getDeliveryCount() != count) {
-        last = AcquiredRange.newBuilder().setDeliveryCount(count);
-        last.getRangeBuilder().setFirst(offset);
-        ranges.add(last);
-      }
-      last.getRangeBuilder().setEnd(offset + 1);
-    }
     return ranges.stream().map(AcquiredRange.Builder::build).toList();
   }
 

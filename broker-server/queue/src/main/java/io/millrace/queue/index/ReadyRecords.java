@@ -17,16 +17,13 @@ import java.util.stream.Stream;
 /**
  * The records of one partition that can be leased, by priority.
  *
- * <p>Within a priority, redeliveries go first, because their records have waited longest. Two rules
- * keep a record that is released again and again from starving the others. Redeliveries are served
- * in the order in which they became due, and first deliveries get a share of the turns.
+ * <p>Within a priority, redeliveries and first deliveries take turns to fill a response. So neither
+ * a backlog nor records that return again and again can starve the other kind. Redeliveries are
+ * served in the order in which they became due.
  *
  * <p>Not thread-safe.
  */
 public final class ReadyRecords {
-
-  /** The number of redeliveries that earn one first delivery. */
-  private static final int REDELIVERIES_PER_FIRST_DELIVERY = 16;
 
   private static final class Level {
     /** The unfinished records with this priority. Normal priority is implicit. */
@@ -34,7 +31,7 @@ public final class ReadyRecords {
 
     final OffsetSet fresh = new OffsetSet();
     final Set<Long> redeliveries = new LinkedHashSet<>();
-    long overtaken;
+    boolean redeliveriesFirst = true;
   }
 
   private final Level high = new Level();
@@ -70,30 +67,26 @@ public final class ReadyRecords {
    *
    * @param maxFresh the most first deliveries, which must also be below {@code endOffset}
    */
-  public List<Long> peek(QueuePriority priority, int maxCount, int maxFresh, long endOffset) {
+  public List<Long> peek(
+      QueuePriority priority, int maxCount, int maxRedeliveries, int maxFresh, long endOffset) {
     Level level = levels.get(priority);
     if (requireNonNull(level).fresh.isEmpty() && level.redeliveries.isEmpty()) {
       return List.of();
     }
-    List<Long> fresh =
-        level.fresh.first(maxFresh).stream().filter(offset -> offset < endOffset).toList();
-    int earned = (int) Math.min(fresh.size(), level.overtaken / REDELIVERIES_PER_FIRST_DELIVERY);
-    return Stream.of(
-            fresh.subList(0, earned),
-            level.redeliveries.stream().limit(maxCount).toList(),
-            fresh.subList(earned, fresh.size()))
-        .flatMap(List::stream)
+    Stream<Long> fresh = level.fresh.first(maxFresh).stream().filter(offset -> offset < endOffset);
+    Stream<Long> again = level.redeliveries.stream().limit(maxRedeliveries);
+    return (level.redeliveriesFirst ? Stream.concat(again, fresh) : Stream.concat(fresh, again))
         .limit(maxCount)
         .toList();
   }
 
-  /** Removes a record that is being delivered, and counts whom it has overtaken. */
+  /** Removes a record that is being delivered, and gives the next turn to the other kind. */
   void take(long offset) {
     Level level = levelOf(offset);
     if (level.fresh.remove(offset)) {
-      level.overtaken = Math.max(0, level.overtaken - REDELIVERIES_PER_FIRST_DELIVERY);
+      level.redeliveriesFirst = true;
     } else if (level.redeliveries.remove(offset)) {
-      level.overtaken = level.fresh.isEmpty() ? 0 : level.overtaken + 1;
+      level.redeliveriesFirst = level.fresh.isEmpty();
     }
   }
 

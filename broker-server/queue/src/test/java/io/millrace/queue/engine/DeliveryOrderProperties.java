@@ -66,7 +66,7 @@ class DeliveryOrderProperties {
 
     @Override
     public boolean hasReady(QueuePriority priority) {
-      return !engine.peek(priority, 1, jobs.size()).isEmpty();
+      return !engine.peek(priority, 1, 1, jobs.size()).isEmpty();
     }
   }
 
@@ -145,7 +145,9 @@ class DeliveryOrderProperties {
         partitions,
         wanted,
         (partition, turn) -> {
-          var offsets = partition.engine.peek(turn.priority(), turn.maxRecords(), Long.MAX_VALUE);
+          var offsets =
+              partition.engine.peek(
+                  turn.priority(), turn.maxRecords(), Integer.MAX_VALUE, Long.MAX_VALUE);
           partition.engine.lease(offsets, ++lease, "worker", 1000);
           offsets.forEach(offset -> received.add(partition.jobs.get(offset.intValue())));
           return offsets.size();

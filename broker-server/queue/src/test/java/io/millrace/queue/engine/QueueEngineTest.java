@@ -928,7 +928,7 @@ class QueueEngineTest {
   private List<Long> peek(int maxCount) {
     return Stream.of(
             QueuePriority.PRIORITY_HIGH, QueuePriority.PRIORITY_NORMAL, QueuePriority.PRIORITY_LOW)
-        .map(priority -> engine.peek(priority, maxCount, log.size()))
+        .map(priority -> engine.peek(priority, maxCount, maxCount, log.size()))
         .filter(offsets -> !offsets.isEmpty())
         .findFirst()
         .orElse(List.of());

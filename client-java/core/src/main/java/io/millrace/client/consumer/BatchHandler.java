@@ -18,9 +18,11 @@ public interface BatchHandler<R> {
    * Processes one batch. Returning has the same effect as for a handler of single records.
    *
    * @param records at least one, from any partitions. The handler may keep and change the list.
-   * @throws Exception to have the batch split. The handler gets each half, and so on, until the bad
-   *     record fails alone. Only that counts as a failed attempt. The good records are thus handled
-   *     again, so roll back a failed batch, or make the handler idempotent.
+   * @throws Exception to apply the rule for its {@link FailureKind} to the batch. The handler may
+   *     then get parts of it, until the bad record fails alone. The good records are thus handled
+   *     again, so roll back a failed batch, or make the handler idempotent. A handler that knows
+   *     which records have failed can throw a {@link
+   *     io.millrace.client.errors.PartialBatchException} instead.
    */
   void handle(List<R> records) throws Exception;
 }

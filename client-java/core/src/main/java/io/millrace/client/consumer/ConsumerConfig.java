@@ -42,13 +42,15 @@ public record ConsumerConfig(
     Duration releaseTimeout,
     Optional<Duration> commitInterval,
     Duration handlerTimeout,
-    boolean leaveOnHandlerTimeout,
     FailurePolicy failurePolicy,
     RebalanceListener rebalanceListener,
     ErrorListener errorListener) {
 
   /** The limit on topic plus group name that keeps dead-letter topic names legal. */
   private static final int MAX_COMBINED_NAME_LENGTH = 244;
+
+  /** The longest time that fits in a heartbeat, and the limit of Kafka's settings. */
+  private static final Duration MAX_TIMEOUT = Duration.ofMillis(Integer.MAX_VALUE);
 
   /** The number of topics and patterns that fit in a heartbeat. */
   private static final int MAX_SUBSCRIBED = 999;
@@ -75,10 +77,13 @@ public record ConsumerConfig(
     Checks.notNull("start", start);
     Checks.notNull("dataLossPolicy", dataLossPolicy);
     Checks.between("sessionTimeout", sessionTimeout, Duration.ofMillis(500), Duration.ofHours(1));
-    Checks.between("releaseTimeout", releaseTimeout, Duration.ZERO, Duration.ofDays(24));
+    Checks.between("releaseTimeout", releaseTimeout, Duration.ZERO, MAX_TIMEOUT);
     Checks.notNull("commitInterval", commitInterval)
         .ifPresent(interval -> Checks.millis("commitInterval", interval, 0, 60_000));
-    Checks.between("handlerTimeout", handlerTimeout, Duration.ZERO, Duration.ofDays(24));
+    Checks.between("handlerTimeout", handlerTimeout, Duration.ZERO, MAX_TIMEOUT);
+    if (!releaseTimeout.isZero() && releaseTimeout.compareTo(handlerTimeout) < 0) {
+      releaseTimeout = handlerTimeout;
+    }
     Checks.notNull("failurePolicy", failurePolicy);
     Checks.notNull("rebalanceListener", rebalanceListener);
     Checks.notNull("errorListener", errorListener);
@@ -108,7 +113,8 @@ public record ConsumerConfig(
    * <ul>
    *   <li>As in Kafka: {@code group.instance.id}, {@code group.remote.assignor}, {@code
    *       auto.offset.reset} (earliest or latest), {@code session.timeout.ms} and {@code
-   *       auto.commit.interval.ms}.
+   *       auto.commit.interval.ms}. {@code max.poll.interval.ms} sets the handler timeout, unless
+   *       {@code handler.timeout.ms} is set too.
    *   <li>Named after builder methods: {@code ack.mode}, {@code ordering}, {@code workers}, {@code
    *       handler.batch.size}, {@code handler.batch.wait.ms}, {@code data.loss.policy}, {@code
    *       release.timeout.ms} and {@code handler.timeout.ms}.
@@ -135,6 +141,7 @@ public record ConsumerConfig(
         .millis("handler.batch.wait.ms", builder::batchWait)
         .enumValue("data.loss.policy", DataLossPolicy.class, builder::dataLossPolicy)
         .millis("release.timeout.ms", builder::releaseTimeout)
+        .millis("max.poll.interval.ms", builder::handlerTimeout)
         .millis("handler.timeout.ms", builder::handlerTimeout);
     source
         .checkReadKeys()
@@ -204,7 +211,6 @@ public record ConsumerConfig(
     private Duration releaseTimeout = Duration.ofSeconds(60);
     private @Nullable Duration commitInterval;
     private Duration handlerTimeout = Duration.ZERO;
-    private boolean leaveOnHandlerTimeout;
     private FailurePolicy failurePolicy = FailurePolicy.builder().build();
     private RebalanceListener rebalanceListener = new RebalanceListener() {};
     private ErrorListener errorListener = error -> {};
@@ -263,10 +269,9 @@ public record ConsumerConfig(
     /**
      * Runs the serdes and the handler on an executor, such as one of virtual threads. It gets at
      * most {@link #workers} tasks at a time, so raise that too. A record that waits in its queue
-     * counts as running, also for the {@link #handlerTimeout}. A rejected task is submitted again
-     * until it is accepted, and uses up no attempt. The subscription fails if an {@code
-     * ExecutorService} has been shut down, so close the subscription first. Default: the
-     * subscription's own threads.
+     * occupies a worker. A rejected task is submitted again until it is accepted, and uses up no
+     * attempt. The subscription fails if an {@code ExecutorService} has been shut down, so close
+     * the subscription first. Default: the subscription's own threads.
      */
     public Builder executor(Executor executor) {
       this.executor = Checks.notNull("executor", executor);
@@ -330,7 +335,7 @@ public record ConsumerConfig(
 
     /**
      * Sets how long records in flight may delay the transfer of a partition to another member. Zero
-     * means no limit. Default: 60 s.
+     * means no limit. A longer {@link #handlerTimeout} takes its place. Default: 60 s.
      */
     public Builder releaseTimeout(Duration releaseTimeout) {
       this.releaseTimeout = releaseTimeout;
@@ -351,22 +356,14 @@ public record ConsumerConfig(
     }
 
     /**
-     * Sets how long a handler may run before a warning is logged. A member that finishes no record
-     * for this long, and at least 20 s, reports a {@linkplain GroupMember#problem problem}.
+     * Sets how long one call of the handler may run. The handler is then interrupted, or its stage
+     * is cancelled, and the call has failed however it ends. A rebalance waits at least this long
+     * for running records. Work that is unfinished after this time, and at least 20 s, is a
+     * {@linkplain GroupMember#problem problem}. A polling application is never interrupted.
      * Default: zero (no limit).
      */
     public Builder handlerTimeout(Duration handlerTimeout) {
       this.handlerTimeout = handlerTimeout;
-      return this;
-    }
-
-    /**
-     * Sets whether a handler timeout also interrupts the handler and makes the member leave the
-     * group, so that other members take over. The member rejoins when the handler has returned. The
-     * stage of an {@link AsyncRecordHandler} is cancelled. Default: false.
-     */
-    public Builder leaveOnHandlerTimeout(boolean leaveOnHandlerTimeout) {
-      this.leaveOnHandlerTimeout = leaveOnHandlerTimeout;
       return this;
     }
 
@@ -413,7 +410,6 @@ public record ConsumerConfig(
           releaseTimeout,
           Optional.ofNullable(commitInterval),
           handlerTimeout,
-          leaveOnHandlerTimeout,
           failurePolicy,
           rebalanceListener,
           errorListener);

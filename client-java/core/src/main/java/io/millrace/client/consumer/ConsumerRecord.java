@@ -2,7 +2,6 @@ package io.millrace.client.consumer;
 
 import io.millrace.client.internal.util.TextHeaders;
 import io.millrace.common.Header;
-import io.millrace.common.QueueHeaders;
 import io.millrace.common.TopicPartition;
 import java.util.List;
 import org.jspecify.annotations.Nullable;
@@ -19,6 +18,8 @@ import org.jspecify.annotations.Nullable;
  * @param headers the headers, in the order they were written. They are safe to forward, because
  *     they lack those that steered this delivery: a delay, TTL, priority or redrive target.
  * @param storedHeaders all headers, for diagnostics and exact copies
+ * @param attempt the number of this attempt to process the record, starting at 1. A group counts in
+ *     the member's memory, so the number starts again after a rebalance or a restart.
  * @param <K> the key type; {@code byte[]} without a serde
  * @param <V> the value type; {@code byte[]} without a serde
  */
@@ -30,7 +31,8 @@ public record ConsumerRecord<K, V>(
     @Nullable K key,
     @Nullable V value,
     List<Header> headers,
-    List<Header> storedHeaders) {
+    List<Header> storedHeaders,
+    int attempt) {
 
   /** Creates a record from its stored headers. */
   public ConsumerRecord(
@@ -48,18 +50,9 @@ public record ConsumerRecord<K, V>(
         timestampMillis,
         key,
         value,
-        forwardable(storedHeaders),
-        storedHeaders);
-  }
-
-  private static List<Header> forwardable(List<Header> headers) {
-    return TextHeaders.any(headers, ConsumerRecord::steers)
-        ? headers.stream().filter(header -> !steers(header)).toList()
-        : headers;
-  }
-
-  private static boolean steers(Header header) {
-    return QueueHeaders.STEERING.contains(header.key());
+        TextHeaders.forwardable(storedHeaders),
+        storedHeaders,
+        1);
   }
 
   public TopicPartition topicPartition() {
@@ -76,6 +69,14 @@ public record ConsumerRecord<K, V>(
   /** Returns a copy with another key and value, such as their deserialized forms. */
   public <A, B> ConsumerRecord<A, B> withKeyValue(@Nullable A newKey, @Nullable B newValue) {
     return new ConsumerRecord<>(
-        topic, partition, offset, timestampMillis, newKey, newValue, headers, storedHeaders);
+        topic,
+        partition,
+        offset,
+        timestampMillis,
+        newKey,
+        newValue,
+        headers,
+        storedHeaders,
+        attempt);
   }
 }

@@ -16,7 +16,7 @@ package io.millrace.client.consumer;
  * @param maxUnacknowledged the peak of {@code unacknowledged} without the records that wait behind
  *     a retry; never above the prefetch limit
  * @param commits successful offset commits
- * @param slowdowns how often the consumer has slowed down because nearly all records failed
+ * @param outages how often the consumer has begun to pause because a dependency was unavailable
  */
 public record ConsumerStats(
     long handled,
@@ -29,4 +29,4 @@ public record ConsumerStats(
     long unacknowledged,
     long maxUnacknowledged,
     long commits,
-    long slowdowns) {}
+    long outages) {}

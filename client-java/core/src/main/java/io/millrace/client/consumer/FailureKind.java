@@ -2,27 +2,36 @@ package io.millrace.client.consumer;
 
 import io.millrace.client.errors.PermanentFailureException;
 import io.millrace.client.errors.PostponedException;
-import io.millrace.client.errors.RetryableFailureException;
+import io.millrace.client.errors.UnavailableException;
+import java.sql.SQLException;
+import java.sql.SQLNonTransientConnectionException;
+import java.sql.SQLRecoverableException;
+import java.sql.SQLTransientConnectionException;
 
-/** Tells the {@link FailurePolicy} whether retrying a record can help. */
+/** Decides what a group or a queue does after a failure of a handler or a serde. */
 public enum FailureKind {
-  /** A temporary failure, such as an unavailable dependency. */
-  RETRYABLE,
-  /** The record can never be processed and is not retried. */
+  /** The record can never be processed, and is not retried. A batch is split to find it. */
   PERMANENT,
-  /** An unclassified failure. By default it gets fewer attempts than a retryable one. */
-  UNKNOWN,
   /**
-   * The application has deferred the record. It is redelivered after the maximum backoff, without
-   * using up an attempt. {@link AckMode#AT_MOST_ONCE} cannot redeliver and treats this as a
-   * permanent failure.
+   * The application has deferred the record, or the whole batch. It returns later without using an
+   * attempt. {@link AckMode#AT_MOST_ONCE} cannot redeliver and treats this as a permanent failure.
    */
-  POSTPONED;
+  POSTPONED,
+  /**
+   * Something that every record needs is down; see {@link UnavailableException}. {@link
+   * AckMode#AT_MOST_ONCE} pauses too, but gives up the record of each call that fails.
+   */
+  UNAVAILABLE,
+  /**
+   * Any other failure. The record uses an attempt and backs off. A batch first tries one record
+   * alone. It is split if that succeeds, and otherwise waits as a whole.
+   */
+  UNKNOWN;
 
   /**
-   * The default classifier. Searches the exception and its causes for a {@link
-   * RetryableFailureException}, {@link PermanentFailureException} or {@link PostponedException},
-   * and otherwise returns {@link #UNKNOWN}.
+   * The default classifier. Searches the exception and then its causes for a {@link
+   * PermanentFailureException}, a {@link PostponedException}, an {@link UnavailableException} or a
+   * lost JDBC connection, which counts as unavailable. Returns {@link #UNKNOWN} if there is none.
    */
   public static FailureKind of(Throwable failure) {
     int depth = 0;
@@ -30,13 +39,24 @@ public enum FailureKind {
       if (t instanceof PermanentFailureException) {
         return PERMANENT;
       }
-      if (t instanceof RetryableFailureException) {
-        return RETRYABLE;
-      }
       if (t instanceof PostponedException) {
         return POSTPONED;
       }
+      if (t instanceof UnavailableException || (t instanceof SQLException e && isConnection(e))) {
+        return UNAVAILABLE;
+      }
     }
     return UNKNOWN;
+  }
+
+  /**
+   * SQLSTATE class 08 is a connection error. PostgreSQL also reports too many connections as 53300,
+   * and a shutdown or a startup in progress as 57P01 to 57P03.
+   */
+  private static boolean isConnection(SQLException e) {
+    return e instanceof SQLTransientConnectionException
+        || e instanceof SQLNonTransientConnectionException
+        || e instanceof SQLRecoverableException
+        || String.valueOf(e.getSQLState()).matches("08...|53300|57P0[123]");
   }
 }

@@ -25,7 +25,8 @@ import org.jspecify.annotations.Nullable;
  *         .build();
  * }</pre>
  *
- * <p>While nearly all records fail, the consumer slows down, so the attempts take longer.
+ * <p>While most new records fail, failed retries are limited to ten a second, so the attempts take
+ * longer. See {@link FailureKind} for the failures that use no attempt.
  *
  * <p>A dead-lettered record is committed only after its copy is acknowledged, so it can be
  * duplicated but not lost. The copy has the original key, value and headers, plus {@link
@@ -33,8 +34,7 @@ import org.jspecify.annotations.Nullable;
  */
 public record FailurePolicy(
     Function<Throwable, @Nullable FailureKind> classifier,
-    int maxRetryableAttempts,
-    int maxUnknownAttempts,
+    int maxAttempts,
     Duration initialBackoff,
     Duration maxBackoff,
     Action finalAction) {
@@ -55,7 +55,7 @@ public record FailurePolicy(
   /** Throws {@link IllegalArgumentException} if a setting is out of range. */
   public FailurePolicy {
     Checks.notNull("classifier", classifier);
-    Checks.atLeast("maxAttempts", Math.min(maxRetryableAttempts, maxUnknownAttempts), 1);
+    Checks.atLeast("maxAttempts", maxAttempts, 1);
     Checks.between("initial backoff", initialBackoff, Duration.ZERO, Duration.ofHours(1));
     Checks.between("max backoff", maxBackoff, initialBackoff, Duration.ofHours(1));
     Checks.notNull("finalAction", finalAction);
@@ -91,8 +91,7 @@ public record FailurePolicy(
   /** Builds a {@link FailurePolicy}. Not thread-safe. */
   public static final class Builder {
     private Function<Throwable, @Nullable FailureKind> classifier = FailureKind::of;
-    private int maxRetryableAttempts = 30;
-    private int maxUnknownAttempts = 16;
+    private int maxAttempts = 16;
     private Duration initialBackoff = Duration.ofMillis(100);
     private Duration maxBackoff = Duration.ofSeconds(5);
     private Action finalAction = Action.DEAD_LETTER;
@@ -109,13 +108,11 @@ public record FailurePolicy(
     }
 
     /**
-     * Sets the number of attempts in place, including the first. Default: 16 for {@link
-     * FailureKind#UNKNOWN} failures, which take about 50 seconds and so outlast the restart of a
-     * database, and 30 for {@link FailureKind#RETRYABLE} ones, which take two minutes.
+     * Sets the number of attempts in place, including the first. Default: 16, which take about 50
+     * seconds and so outlast the restart of a database.
      */
     public Builder maxAttempts(int maxAttempts) {
-      this.maxRetryableAttempts = maxAttempts;
-      this.maxUnknownAttempts = maxAttempts;
+      this.maxAttempts = maxAttempts;
       return this;
     }
 
@@ -137,13 +134,7 @@ public record FailurePolicy(
 
     /** Throws {@link IllegalArgumentException} if a setting is out of range. */
     public FailurePolicy build() {
-      return new FailurePolicy(
-          classifier,
-          maxRetryableAttempts,
-          maxUnknownAttempts,
-          initialBackoff,
-          maxBackoff,
-          finalAction);
+      return new FailurePolicy(classifier, maxAttempts, initialBackoff, maxBackoff, finalAction);
     }
   }
 }

@@ -80,9 +80,9 @@ public interface GroupMember extends AutoCloseable {
 
   /**
    * Describes why the member currently cannot join, claim, fetch or commit, or names a subscribed
-   * topic that does not exist. It also reports a stall: nearly all records fail, records that wait
-   * behind retries fill their limit, or none has finished for 20 seconds or a longer handler
-   * timeout. The format may change.
+   * topic that does not exist. It also reports a stall: a dependency is unavailable, or the
+   * unfinished work of a partition is older than 20 seconds or a longer handler timeout. The format
+   * may change.
    */
   Optional<String> problem();
 

@@ -21,8 +21,8 @@ import org.jspecify.annotations.Nullable;
  *     well above the number of workers. Default: 1,000.
  * @param perPartition the same limit for each partition. Default: 0, which means its fair share.
  * @param bytes the maximum compressed size of fetched but undelivered batches. Each request in
- *     flight may exceed it by one batch. The delivered records may take as much again, plus one
- *     batch per partition, and so may those that wait for or behind a retry. A record that only
+ *     flight may exceed it by one batch. The delivered records, including those that wait for or
+ *     behind a retry, may take as much again, plus one batch per partition. A record that only
  *     waits for its manual ack does not count, because the client no longer holds its contents.
  *     Default: 32 MiB.
  * @param maxPollRecords the maximum number of records per poll, at most {@code records}. Default:
@@ -31,7 +31,7 @@ import org.jspecify.annotations.Nullable;
 public record Prefetch(int records, int perPartition, long bytes, int maxPollRecords) {
 
   public static final int DEFAULT_RECORDS = 1_000;
-  private static final long DEFAULT_BYTES = 32L << 20;
+  public static final long DEFAULT_BYTES = 32L << 20;
   private static final int DEFAULT_MAX_POLL_RECORDS = 500;
 
   public Prefetch {

@@ -81,8 +81,8 @@ public interface Reader<K, V> extends AutoCloseable {
    * Returns records as soon as any are available, in offset order within each partition. Returns an
    * empty list after the timeout, a {@link #wakeup} or an interrupt. The interrupt flag stays set.
    *
-   * <p>A {@linkplain FailureKind#RETRYABLE retryable} exception from a serde is thrown as it is,
-   * and the next poll tries that record again.
+   * <p>An exception from a serde whose dependency is {@linkplain FailureKind#UNAVAILABLE
+   * unavailable} is thrown as it is, and the next poll tries that record again.
    *
    * <p>Each exception below stops one partition until it is unassigned or the application seeks.
    * Later polls return the records of the other partitions, and throw again when there are none.

@@ -26,10 +26,12 @@ public interface SubscriptionControl {
    */
   Optional<String> problem();
 
+  /** Returns a snapshot of the counters. */
+  ConsumerStats stats();
+
   /**
-   * Blocks until the subscription has been closed or has failed. The failure of a queue's consumer
-   * does not interrupt its running jobs, so this waits for them. The error listener is told at
-   * once.
+   * Blocks until the subscription has been closed or has failed. A failure interrupts the running
+   * handlers.
    *
    * @throws MillraceException after a fatal error, such as WRONG_GROUP_TYPE
    */
@@ -38,6 +40,9 @@ public interface SubscriptionControl {
   /** Like {@link #awaitTermination()}, but returns false after the timeout. */
   boolean awaitTermination(Duration timeout) throws InterruptedException;
 
-  /** Ends the subscription. Handlers that are still running after the timeout are interrupted. */
+  /**
+   * Ends the subscription. Handlers that are still running after the timeout are interrupted, and
+   * their records are delivered again even if they then return normally.
+   */
   void close(Duration timeout);
 }

@@ -2,7 +2,8 @@ package io.millrace.client.errors;
 
 /**
  * Thrown by a handler to have the record redelivered later without counting a failure. Later
- * records with the same key wait for it.
+ * records with the same key wait for it. A batch is postponed as a whole, unless this is a cause in
+ * a {@link PartialBatchException}.
  */
 public class PostponedException extends RuntimeException {
 

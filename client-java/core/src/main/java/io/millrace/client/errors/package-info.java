@@ -3,9 +3,9 @@
  *
  * <p>A failed operation throws a {@link io.millrace.common.MillraceException}, whose outcome says
  * whether it may have taken effect. Misuse throws {@link IllegalArgumentException} or {@link
- * IllegalStateException}. A record handler throws {@code RetryableFailureException} or {@code
- * PermanentFailureException} to classify its own failures. Background errors go to an {@link
- * io.millrace.client.errors.ErrorListener}.
+ * IllegalStateException}. A record handler throws {@code PermanentFailureException}, {@code
+ * PostponedException} or {@code UnavailableException} to classify its own failures. Background
+ * errors go to an {@link io.millrace.client.errors.ErrorListener}.
  */
 @NullMarked
 package io.millrace.client.errors;

@@ -10,8 +10,8 @@ import java.util.concurrent.CompletionStage;
  * all calls, so they must not block unless there is an {@linkplain
  * QueueConsumerConfig.Builder#executor executor}.
  *
- * <p>A close that times out cancels the stage and releases the record, even if the work behind the
- * stage ignores that. Return a new stage from every call.
+ * <p>Where a {@link QueueHandler} would be interrupted, the stage is cancelled. That frees the
+ * worker, even if the work behind the stage ignores it. Return a new stage from every call.
  *
  * @param <K> the key type
  * @param <V> the value type

@@ -1,6 +1,7 @@
 package io.millrace.client.queue;
 
 import io.millrace.client.consumer.FailureKind;
+import io.millrace.client.consumer.Prefetch;
 import io.millrace.client.errors.ErrorListener;
 import io.millrace.client.internal.util.Checks;
 import io.millrace.client.internal.util.ConfigProperties;
@@ -23,7 +24,8 @@ public record QueueConsumerConfig(
     int batchSize,
     Duration batchWait,
     OptionalInt prefetch,
-    Duration maxLeaseExtension,
+    long prefetchBytes,
+    Duration handlerTimeout,
     boolean waitForQueue,
     Function<Throwable, @Nullable FailureKind> classifier,
     ErrorListener errorListener) {
@@ -35,7 +37,8 @@ public record QueueConsumerConfig(
     Checks.between("batchSize", batchSize, 1, 50_000);
     Checks.between("batchWait", batchWait, Duration.ZERO, Duration.ofMinutes(10));
     Checks.between("prefetch", Checks.notNull("prefetch", prefetch).orElse(1), 1, 100_000);
-    Checks.between("maxLeaseExtension", maxLeaseExtension, Duration.ZERO, Duration.ofDays(30));
+    Checks.atLeast("prefetchBytes", prefetchBytes, 1);
+    Checks.between("handlerTimeout", handlerTimeout, Duration.ZERO, Duration.ofDays(30));
     Checks.notNull("classifier", classifier);
     Checks.notNull("errorListener", errorListener);
   }
@@ -52,8 +55,9 @@ public record QueueConsumerConfig(
 
   /**
    * Reads the keys {@code queue} (required), {@code workers}, {@code handler.batch.size}, {@code
-   * handler.batch.wait.ms}, {@code wait.for.queue}, {@code prefetch.records} and {@code
-   * max.lease.extension.ms}. Unknown keys are logged once.
+   * handler.batch.wait.ms}, {@code wait.for.queue}, {@code prefetch.records}, {@code
+   * prefetch.bytes}, and {@code handler.timeout.ms} or Kafka's {@code max.poll.interval.ms}.
+   * Unknown keys are logged once.
    */
   public static Builder builder(Properties properties) {
     ConfigProperties source = new ConfigProperties(properties);
@@ -65,7 +69,9 @@ public record QueueConsumerConfig(
         .millis("handler.batch.wait.ms", builder::batchWait)
         .bool("wait.for.queue", builder::waitForQueue)
         .integer("prefetch.records", builder::prefetch)
-        .millis("max.lease.extension.ms", builder::maxLeaseExtension);
+        .longValue("prefetch.bytes", builder::prefetchBytes)
+        .millis("max.poll.interval.ms", builder::handlerTimeout)
+        .millis("handler.timeout.ms", builder::handlerTimeout);
     return builder;
   }
 
@@ -77,7 +83,8 @@ public record QueueConsumerConfig(
     private int batchSize = 500;
     private Duration batchWait = Duration.ofMillis(50);
     private @Nullable Integer prefetch;
-    private Duration maxLeaseExtension = Duration.ofHours(1);
+    private long prefetchBytes = Prefetch.DEFAULT_BYTES;
+    private Duration handlerTimeout = Duration.ZERO;
     private boolean waitForQueue;
     private Function<Throwable, @Nullable FailureKind> classifier = FailureKind::of;
     private ErrorListener errorListener = error -> {};
@@ -99,7 +106,7 @@ public record QueueConsumerConfig(
     /**
      * Runs the serdes and the handler on an executor, such as one of virtual threads. It gets at
      * most {@link #workers} tasks at a time, so raise that too. A record that waits in its queue
-     * counts as running, and is hidden from other consumers. A rejected task is submitted again
+     * occupies a worker, and is hidden from other consumers. A rejected task is submitted again
      * until it is accepted, and uses up no attempt. The subscription fails if an {@code
      * ExecutorService} has been shut down, so close the subscription first. Default: the
      * subscription's own threads.
@@ -138,11 +145,24 @@ public record QueueConsumerConfig(
     }
 
     /**
-     * Sets for how long a {@link QueueSubscription} extends a record's lease, so that a stuck
-     * handler cannot keep it forever. The attempt has then failed. Default: 1 hour.
+     * Sets the limit on the size of the records that wait for the handler or are in it. Each
+     * request in flight may exceed it by 4 MiB, or by one record. The records that a poll has
+     * returned do not count. Default: 32 MiB.
      */
-    public Builder maxLeaseExtension(Duration maxLeaseExtension) {
-      this.maxLeaseExtension = maxLeaseExtension;
+    public Builder prefetchBytes(long prefetchBytes) {
+      this.prefetchBytes = prefetchBytes;
+      return this;
+    }
+
+    /**
+     * Sets how long one call of the handler may run. The handler is then interrupted, or its stage
+     * is cancelled, and the call has failed however it ends. If the handler ignores that for five
+     * seconds, its records return to the queue anyway. Work that is unfinished after this time, and
+     * at least 20 s, is a {@linkplain QueueMember#problem problem}. Default: zero, which reports a
+     * problem after 20 s and interrupts after an hour.
+     */
+    public Builder handlerTimeout(Duration handlerTimeout) {
+      this.handlerTimeout = handlerTimeout;
       return this;
     }
 
@@ -157,10 +177,8 @@ public record QueueConsumerConfig(
     }
 
     /**
-     * Sets the function that classifies the exceptions of the handler and the serdes. A permanent
-     * failure rejects the record, and a postponed record returns after 5 s without using an
-     * attempt. Any other record is retried, also if the function throws or returns null. Default:
-     * {@link FailureKind#of}.
+     * Sets the function that classifies the exceptions of the handler and the serdes. If it throws
+     * or returns null, the failure is {@link FailureKind#UNKNOWN}. Default: {@link FailureKind#of}.
      */
     public Builder classifier(Function<Throwable, @Nullable FailureKind> classifier) {
       this.classifier = classifier;
@@ -182,7 +200,8 @@ public record QueueConsumerConfig(
           batchSize,
           batchWait,
           prefetch == null ? OptionalInt.empty() : OptionalInt.of(prefetch),
-          maxLeaseExtension,
+          prefetchBytes,
+          handlerTimeout,
           waitForQueue,
           classifier,
           errorListener);

@@ -15,8 +15,9 @@ public interface QueueMember extends AutoCloseable {
   ConsumerStats stats();
 
   /**
-   * Describes the {@link #lastError}, or a stall: nearly all records fail, or a handler has
-   * outlasted its lease. The format may change.
+   * Describes the {@link #lastError}, or a stall: a dependency is unavailable, or the unfinished
+   * work of a partition is older than 20 seconds or a longer handler timeout. The format may
+   * change.
    */
   Optional<String> problem();
 

@@ -3,8 +3,10 @@ package io.millrace.client.queue;
 import io.millrace.client.consumer.ConsumerRecord;
 import io.millrace.client.errors.InvalidDelayException;
 import io.millrace.client.errors.LeaseLostException;
+import io.millrace.common.Header;
 import io.millrace.common.MillraceException;
 import java.time.Duration;
+import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import org.jspecify.annotations.Nullable;
 
@@ -40,6 +42,21 @@ public interface QueueRecord<K, V> {
     return record().value();
   }
 
+  /** Returns the {@linkplain ConsumerRecord#headers headers}. */
+  default List<Header> headers() {
+    return record().headers();
+  }
+
+  /** Returns the value of the last header with this name as UTF-8 text, or null. */
+  default @Nullable String header(String name) {
+    return record().header(name);
+  }
+
+  /** Returns the number of this attempt, as in a group. It is the {@link #deliveryCount}. */
+  default int attempt() {
+    return record().attempt();
+  }
+
   /**
    * Returns the number of this delivery, starting at 1. Released deliveries are not counted. Those
    * whose consumer crashed are, so the number can exceed the queue's maximum of attempts.
@@ -66,7 +83,8 @@ public interface QueueRecord<K, V> {
   CompletableFuture<@Nullable Void> reject(String reason);
 
   /**
-   * Makes the lease end after {@code timeout}, counted from now.
+   * Makes the lease end after {@code timeout}, counted from now. A handler does not need this, and
+   * cannot escape its {@code handlerTimeout} with it.
    *
    * @throws InvalidDelayException unless the timeout is from 100 ms to 12 hours
    */

@@ -17,7 +17,7 @@ import io.millrace.client.errors.ClientClosedException;
 import io.millrace.client.errors.LogTruncatedException;
 import io.millrace.client.errors.OffsetOutOfRangeException;
 import io.millrace.client.errors.RecordsLostException;
-import io.millrace.client.errors.RetryableFailureException;
+import io.millrace.client.errors.UnavailableException;
 import io.millrace.client.errors.UnknownTopicException;
 import io.millrace.client.errors.UnreadableBatchException;
 import io.millrace.client.fake.FakeCluster;
@@ -679,15 +679,14 @@ class ReaderTest {
             Records::bytes,
             bytes -> {
               if (down.getAndSet(false)) {
-                throw new RetryableFailureException("registry is down");
+                throw new UnavailableException("registry is down");
               }
               return Serdes.string().deserialize(bytes);
             });
     Reader<String, String> reader = client.reader(Serdes.string(), registry);
     reader.assign(List.of(T0));
     awaitBuffered(reader, 1);
-    assertThatThrownBy(() -> reader.poll(Duration.ZERO))
-        .isInstanceOf(RetryableFailureException.class);
+    assertThatThrownBy(() -> reader.poll(Duration.ZERO)).isInstanceOf(UnavailableException.class);
     assertThat(reader.poll(Duration.ofMinutes(1)))
         .map(ConsumerRecord::value)
         .isEqualTo(numbers(0, 2));

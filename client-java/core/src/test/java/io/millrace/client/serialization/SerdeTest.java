@@ -9,7 +9,7 @@ import com.fasterxml.jackson.annotation.JsonTypeInfo;
 import com.fasterxml.jackson.core.type.TypeReference;
 import io.millrace.client.consumer.FailureKind;
 import io.millrace.client.errors.DeserializationException;
-import io.millrace.client.errors.RetryableFailureException;
+import io.millrace.client.errors.UnavailableException;
 import io.millrace.protocol.message.OffsetRange;
 import java.io.UncheckedIOException;
 import java.net.ConnectException;
@@ -147,7 +147,7 @@ class SerdeTest {
   record LookedUp(int id) {
     LookedUp {
       if (id > 0) {
-        throw new RetryableFailureException("registry is down");
+        throw new UnavailableException("registry is down");
       }
     }
   }
@@ -165,7 +165,7 @@ class SerdeTest {
     assertFails(JsonSerde.of(mapper, Event.class), "{\"day\":\"x\"}", FailureKind.PERMANENT);
     assertFails(JsonSerde.of(mapper, Order[].class), "[{\"count\":1,", FailureKind.PERMANENT);
     assertFails(JsonSerde.of(mapper, Order.class), "\0\0\0\1binary", FailureKind.PERMANENT);
-    assertFails(JsonSerde.of(mapper, LookedUp.class), "{\"id\":1}", FailureKind.RETRYABLE);
+    assertFails(JsonSerde.of(mapper, LookedUp.class), "{\"id\":1}", FailureKind.UNAVAILABLE);
     assertFails(JsonSerde.of(mapper, Runnable.class), "{}", FailureKind.UNKNOWN);
     assertFails(JsonSerde.of(mapper, Payment.class), "{}", FailureKind.PERMANENT);
     for (String json : List.of("", "{", "7", "[]", "\"text\"", "{\"count\":\"x\"}")) {
@@ -176,7 +176,7 @@ class SerdeTest {
   @Test
   void exceptionOfTheApplicationsDeserializerKeepsItsKind() {
     assertFails(
-        Serdes.of(value -> new byte[0], bytes -> new LookedUp(1)), "", FailureKind.RETRYABLE);
+        Serdes.of(value -> new byte[0], bytes -> new LookedUp(1)), "", FailureKind.UNAVAILABLE);
   }
 
   private static void assertFails(Serde<?> serde, String text, FailureKind kind) {

@@ -262,7 +262,7 @@ class AsyncHandlersIT extends ConsumerTestBase {
     client.admin().queues().create(spec.build()).get();
     produce(0, 2, 1);
     var tasks = new LinkedBlockingQueue<Runnable>();
-    var stalled = QueueConsumerConfig.builder(group).prefetch(1).maxLeaseExtension(brief);
+    var stalled = QueueConsumerConfig.builder(group).prefetch(1).handlerTimeout(brief);
     client.subscribeQueue(stalled.executor(tasks::add).build(), job -> seen.add("late"));
     Runnable stale = tasks.take();
     subscribe(Kind.QUEUE, 1, threads, this::see);
@@ -358,8 +358,7 @@ class AsyncHandlersIT extends ConsumerTestBase {
   void handlerTimeoutCancelsTheStageAndTheMemberRejoins() throws Exception {
     create(Kind.GROUP);
     produce(0, 1, 1);
-    subscribeAsync(
-        config().handlerTimeout(Duration.ofMillis(200)).leaveOnHandlerTimeout(true), this::hold);
+    subscribeAsync(config().handlerTimeout(Duration.ofMillis(200)), this::hold);
     Call stuck = calls.take();
 
     assertThat(calls.take().record().offset()).isZero();

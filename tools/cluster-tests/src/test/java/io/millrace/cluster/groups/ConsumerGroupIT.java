@@ -13,7 +13,6 @@ import io.millrace.client.consumer.FailureHeaders;
 import io.millrace.client.consumer.FailurePolicy;
 import io.millrace.client.consumer.RebalanceListener;
 import io.millrace.client.consumer.Subscription;
-import io.millrace.client.errors.RetryableFailureException;
 import io.millrace.client.producer.Producer;
 import io.millrace.client.producer.ProducerConfig;
 import io.millrace.common.TopicPartition;
@@ -189,7 +188,7 @@ class ConsumerGroupIT extends ConsumerTestBase {
                 .build(),
             record -> {
               if (value(record).equals("v7")) {
-                throw new RetryableFailureException("poison");
+                throw new IllegalStateException("poison");
               }
               see(record);
             });

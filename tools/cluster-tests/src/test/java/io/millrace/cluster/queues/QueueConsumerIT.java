@@ -131,7 +131,7 @@ class QueueConsumerIT extends ConsumerTestBase {
     create(1, spec().lease(Duration.ofSeconds(1)).maxAttempts(100));
     produce(0, 2, 2);
     client.subscribeQueue(
-        queueConfig().maxLeaseExtension(MOMENT).build(),
+        queueConfig().handlerTimeout(MOMENT).build(),
         record -> {
           see(record.record());
           new CountDownLatch(1).await();

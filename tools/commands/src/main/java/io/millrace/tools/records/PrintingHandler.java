@@ -3,7 +3,6 @@ package io.millrace.tools.records;
 import io.millrace.client.consumer.ConsumerRecord;
 import io.millrace.client.consumer.RecordHandler;
 import io.millrace.client.errors.PostponedException;
-import io.millrace.client.errors.RetryableFailureException;
 import io.millrace.tools.cli.CommandException;
 import java.io.IOException;
 import java.io.PrintStream;
@@ -33,6 +32,15 @@ final class PrintingHandler implements RecordHandler<byte[], byte[]> {
    * @param idle the maximum time without progress, or zero for no limit
    */
   record Behaviour(long workNanos, double failShare, long maxRecords, Duration idle) {}
+
+  /** The failure of an attempt that {@code --fail-rate} has chosen. */
+  static final class SimulatedFailure extends RuntimeException {
+    private static final long serialVersionUID = 1L;
+
+    SimulatedFailure() {
+      super("failed by --fail-rate");
+    }
+  }
 
   private final RecordFormat format;
   private final PrintStream out;
@@ -75,7 +83,7 @@ final class PrintingHandler implements RecordHandler<byte[], byte[]> {
     if (behaviour.failShare() > 0
         && ThreadLocalRandom.current().nextDouble() < behaviour.failShare()) {
       begun.decrementAndGet();
-      throw new RetryableFailureException("failed by --fail-rate");
+      throw new SimulatedFailure();
     }
     synchronized (out) {
       format.write(record, deliveryCount, out);

@@ -2,7 +2,6 @@ package io.millrace.tools.records;
 
 import io.millrace.client.MillraceClient;
 import io.millrace.client.errors.PostponedException;
-import io.millrace.client.errors.RetryableFailureException;
 import io.millrace.client.queue.QueueConsumerConfig;
 import io.millrace.client.queue.QueueRecord;
 import io.millrace.client.queue.QueueSubscription;
@@ -61,7 +60,7 @@ final class QueueConsumeRun {
       acks.track(record.ack(), (done, error) -> {});
     } catch (PostponedException runIsEnding) {
       record.release();
-    } catch (RetryableFailureException e) {
+    } catch (PrintingHandler.SimulatedFailure e) {
       failedAttempts.increment();
       throw e;
     } finally {

@@ -1,7 +1,5 @@
 package io.millrace.client.internal.dispatch;
 
-import static java.util.Objects.requireNonNull;
-
 import io.millrace.client.admin.OffsetSpec;
 import io.millrace.client.consumer.AckMode;
 import io.millrace.client.consumer.ConsumerConfig;
@@ -9,25 +7,20 @@ import io.millrace.client.consumer.ConsumerRecord;
 import io.millrace.client.consumer.ConsumerStats;
 import io.millrace.client.consumer.GroupMember;
 import io.millrace.client.internal.ClientContext;
-import io.millrace.client.internal.group.AssignedPartition;
 import io.millrace.client.internal.group.Dispatcher;
 import io.millrace.client.internal.group.GroupSession;
 import io.millrace.client.internal.group.MemberNotes;
 import io.millrace.client.internal.group.PendingRecord;
-import io.millrace.client.internal.group.SessionLock;
 import io.millrace.client.internal.group.TransactionAcks;
-import io.millrace.client.internal.handle.Attempt;
-import io.millrace.client.internal.handle.Handler;
 import io.millrace.client.internal.handle.RecordDecoder;
 import io.millrace.client.internal.handle.Stall;
+import io.millrace.client.internal.handle.StallMonitor;
 import io.millrace.client.internal.util.Checks;
-import io.millrace.client.internal.util.RateLimitedLog;
+import io.millrace.client.internal.util.SessionLock;
 import io.millrace.client.internal.util.StagedClose;
-import io.millrace.client.internal.util.Ticks;
 import io.millrace.common.ErrorCode;
 import io.millrace.common.MillraceException;
 import io.millrace.common.TopicPartition;
-import java.io.IOException;
 import java.util.Collection;
 import java.util.HashMap;
 import java.util.List;
@@ -36,26 +29,20 @@ import java.util.Optional;
 import java.util.Set;
 import java.util.concurrent.ExecutionException;
 import java.util.stream.Stream;
-import org.jspecify.annotations.Nullable;
-import org.slf4j.Logger;
-import org.slf4j.LoggerFactory;
 
 /** Implements the {@link GroupMember} operations that do not depend on the delivery style. */
-public abstract class AbstractGroupMember<K, V> implements GroupMember, Dispatcher, StagedClose {
-
-  private static final Logger LOG = LoggerFactory.getLogger(AbstractGroupMember.class);
+public abstract class AbstractGroupMember<K, V> implements GroupMember, Dispatcher {
 
   final ConsumerConfig config;
   final GroupSession session;
   final SessionLock lock;
-  final TaskScheduler scheduler;
+  final GroupSource source;
   final RecordDecoder<K, V> decoder;
 
   private final ClientContext context;
   private final FailurePublisher publisher;
   private final FinalActions finalActions;
   private final StallMonitor monitor;
-  private final RateLimitedLog batchLog;
 
   AbstractGroupMember(
       ClientContext context,
@@ -70,9 +57,8 @@ public abstract class AbstractGroupMember<K, V> implements GroupMember, Dispatch
     this.session = new GroupSession(context, config, batchSize);
     this.lock = session.lock();
     this.finalActions = new FinalActions(session, publisher);
-    this.scheduler = new TaskScheduler(session, finalActions, this::onTaskReady);
-    this.monitor = new StallMonitor(session, scheduler, this::isPaused);
-    this.batchLog = new RateLimitedLog(LOG, config.group(), Runnable::run);
+    this.source = new GroupSource(session, finalActions, this::onRecordsReady);
+    this.monitor = new StallMonitor(source.engine, config.handlerTimeout(), session.newLog());
   }
 
   /** Joins the group. {@code onStopped} runs once the member has been closed or has failed. */
@@ -80,7 +66,7 @@ public abstract class AbstractGroupMember<K, V> implements GroupMember, Dispatch
     session.whenStopped().thenRun(onStopped);
     session.whenStopped().thenRunAsync(context.guard(this::releaseResources), context.callbacks());
     session.start(this);
-    lock.run(monitor::check);
+    lock.run(this::checkStalls);
   }
 
   /** Frees the resources of a stopped member. Idempotent, and called without the lock. */
@@ -88,60 +74,16 @@ public abstract class AbstractGroupMember<K, V> implements GroupMember, Dispatch
     publisher.close();
   }
 
-  /** Called under the lock when the scheduler may have a task. */
-  abstract void onTaskReady();
+  /** Called under the lock when the source may have records. */
+  abstract void onRecordsReady();
 
-  /** Called under the lock. */
-  boolean isPaused() {
-    return false;
-  }
+  /** Returns the steps in which the client closes this member. */
+  public abstract StagedClose closer();
 
-  /** An attempt at the tasks that the scheduler has started together. */
-  abstract class GroupAttempt extends Attempt<Task, ConsumerRecord<K, V>> {
-    final long startedNanos = Ticks.now();
-
-    /** Null until the batch is split. */
-    private @Nullable List<AssignedPartition> partitions;
-
-    GroupAttempt(List<Task> batch, Handler<ConsumerRecord<K, V>> handler) {
-      super(batch, handler, config.failurePolicy().classifier(), batchLog);
-    }
-
-    /** Run late, the record of a lost partition could overwrite what the next owner has done. */
-    @Override
-    protected final List<Task> runnable(List<Task> part) {
-      if (records.size() == 1 && config.executor().isEmpty()) {
-        return part; // The scheduler has only just chosen it.
-      }
-      return lock.get(
-          () -> {
-            List<Task> held = part.stream().filter(task -> task.isIn(records)).toList();
-            return held.stream().anyMatch(task -> task.pending.isStale()) ? List.of() : held;
-          });
-    }
-
-    @Override
-    protected final boolean maySplit() {
-      if (partitions == null) {
-        partitions = records.stream().map(Task::partition).distinct().toList();
-      }
-      return lock.get(
-          () ->
-              !scheduler.slowdown.isActive()
-                  && !isPaused()
-                  && requireNonNull(partitions).stream().allMatch(AssignedPartition::isActive));
-    }
-
-    @Override
-    protected final @Nullable ConsumerRecord<K, V> decode(Task task) throws IOException {
-      boolean acknowledged =
-          config.ackMode() == AckMode.MANUAL && lock.get(task.pending::isSettled);
-      return acknowledged ? null : task.pending.decode(decoder);
-    }
-
-    /** Called under the lock, after {@link #finish}. */
-    final void end() {
-      scheduler.end(records, Ticks.now() - startedNanos);
+  private void checkStalls() {
+    if (!session.isClosing()) {
+      monitor.check();
+      session.schedule(this::checkStalls, StallMonitor.CHECK_NANOS);
     }
   }
 
@@ -234,9 +176,7 @@ public abstract class AbstractGroupMember<K, V> implements GroupMember, Dispatch
 
   @Override
   public final Optional<String> problem() {
-    return lock.get(
-        () ->
-            session.problem().or(() -> finalActions.stall().or(monitor::stall).map(Stall::reason)));
+    return lock.get(() -> session.problem().or(() -> problems().findFirst().map(Stall::reason)));
   }
 
   List<String> healthLines() {
@@ -252,7 +192,11 @@ public abstract class AbstractGroupMember<K, V> implements GroupMember, Dispatch
 
   /** Returns the conditions that currently delay records. Called under the lock. */
   Stream<Stall> stalls() {
-    return Stream.concat(finalActions.stall().stream(), monitor.stall().stream());
+    return problems();
+  }
+
+  private Stream<Stall> problems() {
+    return Stream.concat(finalActions.stall().stream(), monitor.stalls().stream());
   }
 
   @Override
@@ -264,7 +208,6 @@ public abstract class AbstractGroupMember<K, V> implements GroupMember, Dispatch
                 .snapshot(
                     session.fetcher().recordsLost(),
                     session.unacknowledged(),
-                    session.fetcher().maxUnacknowledged(),
-                    scheduler.slowdown.count()));
+                    session.fetcher().maxUnacknowledged()));
   }
 }

@@ -25,9 +25,10 @@ import java.util.function.Function;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Writes copies of failed records to dead-letter topics. A missing topic is created with the
- * partitions and replicas of the original topic. It always fsyncs, because the original may change
- * to that policy later. Copies are partitioned by key.
+ * Writes copies of failed records to dead-letter topics. A missing topic is created with one
+ * partition and the replicas of the original topic. It always fsyncs, because the original may
+ * change to that policy later. In an existing topic with more partitions, copies are partitioned by
+ * key.
  *
  * <p>Thread-safe. The producer is created on first use.
  */
@@ -124,7 +125,7 @@ public final class FailurePublisher {
   /** Returns the settings of a topic that holds copies of the records of {@code origin}. */
   private static TopicSpec specLike(TopicDescription origin, String topic) {
     return TopicSpec.builder(topic)
-        .partitions(origin.partitions().size())
+        .partitions(1)
         .replicas(origin.replicas())
         .maxRecordBytes(MAX_RECORD_BYTES)
         .build();

@@ -4,20 +4,22 @@ import io.millrace.client.consumer.AckMode;
 import io.millrace.client.consumer.ConsumerConfig;
 import io.millrace.client.consumer.ConsumerRecord;
 import io.millrace.client.consumer.FailureHeaders;
-import io.millrace.client.consumer.FailureKind;
 import io.millrace.client.consumer.FailurePolicy;
 import io.millrace.client.internal.group.GroupErrors;
 import io.millrace.client.internal.group.GroupSession;
 import io.millrace.client.internal.group.PendingRecord;
-import io.millrace.client.internal.group.SessionLock;
+import io.millrace.client.internal.handle.Engine;
+import io.millrace.client.internal.handle.Failure;
 import io.millrace.client.internal.handle.Stall;
 import io.millrace.client.internal.util.Backoff;
 import io.millrace.client.internal.util.RateLimitedLog;
+import io.millrace.client.internal.util.SessionLock;
 import io.millrace.client.internal.util.Ticks;
 import io.millrace.common.MillraceException;
 import java.util.LinkedHashMap;
 import java.util.Map;
 import java.util.Optional;
+import java.util.concurrent.TimeUnit;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -29,9 +31,6 @@ final class FinalActions {
 
   private static final Logger LOG = LoggerFactory.getLogger(FinalActions.class);
   private static final Backoff PUBLISH_BACKOFF = new Backoff(100, 5_000);
-
-  /** The last of a record's failed attempts. */
-  record LastFailure(Throwable cause, FailureKind kind, int attempts, long firstFailureMillis) {}
 
   private record DeadLetter(
       PendingRecord source, String topic, FailureHeaders headers, Runnable onDone) {}
@@ -47,13 +46,13 @@ final class FinalActions {
     this.session = session;
     this.config = session.config();
     this.publisher = publisher;
-    this.actionLog = new RateLimitedLog(LOG, config.group(), session.lock()::defer);
-    this.stallLog = new RateLimitedLog(LOG, config.group(), session.lock()::defer);
+    this.actionLog = session.newLog();
+    this.stallLog = session.newLog();
   }
 
   /** Calls {@code onDone} under the lock when the next record with the same key may run. */
-  void apply(PendingRecord record, LastFailure failure, Runnable onDone) {
-    String summary = "failed to process " + record + " (attempt " + failure.attempts() + ")";
+  void apply(PendingRecord record, Failure failure, Runnable onDone) {
+    String summary = Engine.describe(record, Math.max(1, record.failures));
     switch (config.failurePolicy().finalAction()) {
       case DEAD_LETTER -> deadLetter(record, failure, onDone);
       case STOP -> session.fail(new IllegalStateException(summary, failure.cause()));
@@ -64,12 +63,14 @@ final class FinalActions {
     }
   }
 
-  private void deadLetter(PendingRecord source, LastFailure failure, Runnable onDone) {
+  private void deadLetter(PendingRecord source, Failure failure, Runnable onDone) {
     ConsumerRecord<?, ?> record = source.record();
     String topic = ConsumerConfig.deadLetterTopic(record.topic(), config.group());
     String reason = FailureHeaders.reasonOf(failure.cause());
     actionLog.warn(
         "moving " + source + " to dead-letter topic " + topic + ": " + reason, failure.cause());
+    long nowMillis = System.currentTimeMillis();
+    long failingNanos = Math.max(0, Ticks.now() - source.failingSinceNanos);
     var headers =
         new FailureHeaders(
             record.topic(),
@@ -77,12 +78,12 @@ final class FinalActions {
             record.offset(),
             record.timestampMillis(),
             config.group(),
-            failure.attempts(),
+            Math.max(1, source.failures),
             failure.kind(),
             reason,
             FailureHeaders.stackOf(failure.cause()),
-            failure.firstFailureMillis(),
-            System.currentTimeMillis());
+            nowMillis - TimeUnit.NANOSECONDS.toMillis(failingNanos),
+            nowMillis);
     publish(new DeadLetter(source, topic, headers, onDone), 0);
   }
 
@@ -129,7 +130,13 @@ final class FinalActions {
   }
 
   private void drop(PendingRecord record, String summary, Throwable cause) {
-    actionLog.warn(summary + "; dropping it", cause);
+    if (!actionLog.warn(summary + "; dropping it", cause)) {
+      // Nothing else remains of the record, so the rate limit omits only the stack trace.
+      String reason = FailureHeaders.reasonOf(cause);
+      session
+          .lock()
+          .defer(() -> LOG.warn("Group {}: {}; dropping it: {}", config.group(), summary, reason));
+    }
     session.counters().dropped++;
     session.acknowledge(record);
   }

@@ -1,5 +1,7 @@
 package io.millrace.client.internal.dispatch;
 
+import static java.util.Objects.requireNonNull;
+
 import io.millrace.client.internal.util.Ticks;
 import java.util.ArrayDeque;
 import java.util.ArrayList;
@@ -12,6 +14,7 @@ import java.util.Map;
 import java.util.TreeSet;
 import java.util.function.Function;
 import java.util.function.Predicate;
+import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -19,9 +22,11 @@ import org.jspecify.annotations.Nullable;
  * one batch, and different keys never wait for each other.
  *
  * <pre>
- *   READY --take--&gt; RUNNING --done--&gt; READY, or removed if empty
- *     ^                |
- *     +--due-- WAITING &lt;--retryAt
+ *   READY --takeBatch--&gt; RUNNING --done--&gt; READY, or removed if empty
+ *                         ^   |
+ *               takeBatch |   | retryAt
+ *                         |   v
+ *                        WAITING
  * </pre>
  *
  * <p>After each record, a key goes to the back of its partition's queue in a {@link FairQueue}, so
@@ -64,7 +69,7 @@ final class KeyQueues<T> {
     }
 
     /** Extends a running queue's run from its head to so many items, and adds them to a batch. */
-    void runFirst(int count, List<T> batch) {
+    private void runFirst(int count, List<T> batch) {
       running = Math.min(count, items.size());
       Iterator<T> each = items.iterator();
       for (int i = 0; i < running; i++) {
@@ -92,6 +97,7 @@ final class KeyQueues<T> {
           Comparator.<KeyQueue<T>>comparingLong(l -> l.dueNanos)
               .thenComparingLong(l -> l.sequence));
   private long nextSequence;
+  private boolean retriesHaveTurn;
 
   KeyQueues(FairQueue<KeyQueue<T>> ready, Function<T, ?> partitionOf) {
     this.ready = ready;
@@ -113,20 +119,23 @@ final class KeyQueues<T> {
     return queue == null ? null : queue.items.peekLast();
   }
 
-  /** Makes up to {@code maxCount} queues ready whose backoff has ended. */
-  void resumeDue(long nowNanos, int maxCount) {
-    for (int i = 0; i < maxCount && nextDueNanos() <= nowNanos; i++) {
-      makeReady(waiting.pollFirst());
+  /**
+   * Starts and returns a batch of new items, or one of the retries that are due. If both may start,
+   * they take turns. A retry brings along the items that have waited behind it.
+   */
+  List<T> takeBatch(int size, boolean newMayStart, boolean retriesMayStart, long nowNanos) {
+    List<T> batch = new ArrayList<>();
+    if (!newMayStart && !retriesMayStart) {
+      return batch;
     }
-  }
-
-  /** Starts the head of the next ready queue and returns that queue, or returns null. */
-  @Nullable KeyQueue<T> take() {
-    KeyQueue<T> queue = ready.poll();
-    if (queue != null) {
+    boolean retries = retriesMayStart && (retriesHaveTurn || !newMayStart);
+    retriesHaveTurn = !retries;
+    while (batch.size() < size && (retries ? nextDueNanos() <= nowNanos : hasReady())) {
+      KeyQueue<T> queue = requireNonNull(retries ? waiting.pollFirst() : ready.poll());
       markRunning(queue);
+      queue.runFirst(size - batch.size(), batch);
     }
-    return queue;
+    return batch;
   }
 
   /** Starts the head of a ready queue out of turn. */
@@ -140,7 +149,7 @@ final class KeyQueues<T> {
     queue.running = 1;
   }
 
-  /** Undoes {@link #take}, keeping the queue first in its partition. */
+  /** Makes a running queue ready, keeping the queue first in its partition. */
   void putBack(KeyQueue<T> queue) {
     queue.state = State.READY;
     ready.addFirst(queue.partition, queue);
@@ -208,9 +217,20 @@ final class KeyQueues<T> {
     }
   }
 
-  /** Returns when the next waiting queue becomes ready, or {@link Ticks#NEVER}. */
+  /** Returns when the next waiting queue is due, or {@link Ticks#NEVER}. */
   long nextDueNanos() {
     return waiting.isEmpty() ? Ticks.NEVER : waiting.first().dueNanos;
+  }
+
+  /** Returns the first item of each key. */
+  Stream<T> heads() {
+    return queues.values().stream().map(KeyQueue::first);
+  }
+
+  Stream<T> runningHeads() {
+    return queues.values().stream()
+        .filter(each -> each.state == State.RUNNING)
+        .map(KeyQueue::first);
   }
 
   boolean contains(Predicate<T> filter) {

@@ -7,10 +7,11 @@ import io.millrace.client.consumer.ConsumerRecord;
 import io.millrace.client.internal.ClientContext;
 import io.millrace.client.internal.group.AssignedPartition;
 import io.millrace.client.internal.group.PendingRecord;
+import io.millrace.client.internal.handle.Engine;
 import io.millrace.client.internal.handle.Failure;
-import io.millrace.client.internal.handle.Handler;
 import io.millrace.client.internal.handle.RecordDecoder;
 import io.millrace.client.internal.util.Checks;
+import io.millrace.client.internal.util.StagedClose;
 import io.millrace.client.internal.util.Ticks;
 import java.time.Duration;
 import java.util.ArrayDeque;
@@ -26,20 +27,21 @@ import org.jspecify.annotations.Nullable;
  * Implements {@link Consumer} on the application's thread.
  *
  * <p>Records are returned in offset order. Only one that fails to deserialize goes to the {@link
- * TaskScheduler}, and the later records with its key follow it there.
+ * GroupSource}, and the later records with its key follow it there.
  *
  * <p>State is guarded by the session lock. Serdes run without it.
  */
 public final class PollingConsumer<K, V> extends AbstractGroupMember<K, V>
-    implements Consumer<K, V> {
+    implements Consumer<K, V>, StagedClose {
 
   private final AtomicBoolean polling = new AtomicBoolean();
   private final AtomicBoolean wakeupRequested = new AtomicBoolean();
 
+  private final Engine<PendingRecord> engine = source.engine;
   private final ArrayDeque<PendingRecord> ready = new ArrayDeque<>();
 
   /** The records of the last poll. The next poll acknowledges them, except in MANUAL mode. */
-  private final List<PendingRecord> lastPoll = new ArrayList<>();
+  private final List<PendingRecord> lastPoll = source.lastPoll;
 
   public PollingConsumer(
       ClientContext context,
@@ -86,18 +88,18 @@ public final class PollingConsumer<K, V> extends AbstractGroupMember<K, V>
   }
 
   private long nextDueNanos() {
-    return ready.isEmpty() ? scheduler.nextDueNanos(1, 0) : scheduler.slowdown.nextStartNanos();
+    return !ready.isEmpty() && engine.mayStart() ? 0 : engine.nextTakeNanos(1);
   }
 
   @Override
-  void onTaskReady() {
+  void onRecordsReady() {
     session.fetcher().wakeup();
   }
 
   private void finishLastPoll() {
     session.checkOpen();
     if (config.ackMode() == AckMode.MANUAL) {
-      lastPoll.forEach(PendingRecord::releaseContents);
+      lastPoll.forEach(PendingRecord::awaitAck);
     } else {
       session.counters().handled += lastPoll.size();
       session.acknowledge(lastPoll);
@@ -122,24 +124,30 @@ public final class PollingConsumer<K, V> extends AbstractGroupMember<K, V>
       session.throwReadError(ready.isEmpty(), this::hasReadyRecords);
     }
     long now = Ticks.now();
-    int size = Math.min(max, scheduler.slowdown.allowance(max, now));
     List<PendingRecord> batch = new ArrayList<>();
-    while (!ready.isEmpty() && batch.size() < size) {
+    if (engine.breaker.isOpen()) {
+      // One new record is enough to take turns with the refused ones at the trial call.
+      if (!ready.isEmpty() && !source.hasNewRecords()) {
+        source.add(ready.poll(), now);
+      }
+      return batch;
+    }
+    while (!ready.isEmpty() && batch.size() < max) {
       PendingRecord record = ready.poll();
-      if (scheduler.hasKeyOf(record)) {
-        scheduler.add(record, now);
+      if (source.hasKeyOf(record)) {
+        source.add(record, now);
       } else {
         batch.add(record);
       }
     }
     if (!batch.isEmpty()) {
-      scheduler.slowdown.started(now);
+      engine.callStarted(batch);
     }
     return batch;
   }
 
   private boolean hasReadyRecords(AssignedPartition partition) {
-    return scheduler.hasTasksOf(partition)
+    return source.hasRecordsOf(partition)
         || ready.stream().anyMatch(record -> record.partition() == partition);
   }
 
@@ -161,7 +169,7 @@ public final class PollingConsumer<K, V> extends AbstractGroupMember<K, V>
   /** Handles a batch whose first records were decoded. The failure, if any, is that of the next. */
   private void onDecoded(List<PendingRecord> batch, int decoded, @Nullable Failure failure) {
     if (decoded > 0) {
-      scheduler.slowdown.succeeded(decoded);
+      engine.succeeded(batch.subList(0, decoded));
       addToPoll(batch.subList(0, decoded));
     }
     for (int i = batch.size() - 1; i > decoded; i--) {
@@ -173,42 +181,47 @@ public final class PollingConsumer<K, V> extends AbstractGroupMember<K, V>
       }
     }
     if (failure != null) {
-      scheduler.failed(scheduler.addStarted(batch.get(decoded)), failure, false);
+      source.addStarted(batch.get(decoded));
+      engine.failed(batch.get(decoded), failure);
       session.checkNotFailed(); // The final action may be to stop.
     }
   }
 
-  /** Deserializes a retry that is due, or records that have waited behind one. */
+  /** Deserializes the retries that are due, and the records that have waited behind one. */
   private void decodeScheduled(int max, List<ConsumerRecord<K, V>> out) {
-    // During a slowdown, new records go first.
-    List<Task> batch =
-        lock.get(
-            () ->
-                scheduler.slowdown.isActive() && !ready.isEmpty()
-                    ? List.of()
-                    : scheduler.next(max, 0));
-    if (batch.isEmpty()) {
-      return;
+    for (int i = 0; i < max; i++) {
+      List<PendingRecord> next = lock.get(this::takeScheduled);
+      if (next.isEmpty()) {
+        return;
+      }
+      try {
+        out.add(next.get(0).decode(decoder));
+        lock.run(() -> onScheduledDecoded(next, null));
+      } catch (Exception | StackOverflowError e) {
+        Failure failure = Failure.classify(e, config.failurePolicy().classifier());
+        lock.run(() -> onScheduledDecoded(next, failure));
+      }
     }
-    var attempt =
-        new GroupAttempt(batch, Handler.batch(out::addAll)) {
-          @Override
-          protected void succeeded(List<Task> part) {
-            lock.run(
-                () -> {
-                  scheduler.succeeded(part);
-                  addToPoll(part.stream().map(task -> task.pending).toList());
-                });
-          }
+  }
 
-          @Override
-          protected void failed(Task task, Failure failure) {
-            lock.run(() -> scheduler.failed(task, failure, false));
-          }
-        };
-    attempt.call.start(Runnable::run, (message, cause) -> {});
-    attempt.finish(attempt.call.result().join());
-    lock.run(attempt::end);
+  private List<PendingRecord> takeScheduled() {
+    List<PendingRecord> next = engine.take(1);
+    if (!next.isEmpty()) {
+      engine.callStarted(next);
+    }
+    return next;
+  }
+
+  private void onScheduledDecoded(List<PendingRecord> next, @Nullable Failure failure) {
+    engine.budget.callEnded(next.get(0));
+    source.workerFinished(next, 0);
+    if (failure == null) {
+      engine.succeeded(next);
+      source.dequeue(next);
+      addToPoll(next);
+    } else {
+      engine.failed(next.get(0), failure);
+    }
   }
 
   private void addToPoll(List<PendingRecord> records) {
@@ -234,7 +247,7 @@ public final class PollingConsumer<K, V> extends AbstractGroupMember<K, V>
   public List<PendingRecord> withdraw(AssignedPartition partition) {
     Predicate<PendingRecord> inPartition = record -> record.partition() == partition;
     List<PendingRecord> withdrawn =
-        Stream.concat(scheduler.withdraw(partition).stream(), ready.stream().filter(inPartition))
+        Stream.concat(source.withdraw(partition).stream(), ready.stream().filter(inPartition))
             .toList();
     ready.removeIf(inPartition);
     return withdrawn;
@@ -245,6 +258,11 @@ public final class PollingConsumer<K, V> extends AbstractGroupMember<K, V>
     long timeoutMillis = Checks.millis("timeout", timeout, 0);
     lock.run(this::finishLastPoll);
     session.commit(timeoutMillis);
+  }
+
+  @Override
+  public StagedClose closer() {
+    return this;
   }
 
   @Override

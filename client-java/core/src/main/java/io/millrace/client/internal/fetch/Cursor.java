@@ -85,6 +85,9 @@ final class Cursor {
   /** The {@linkplain Fetcher#sizeOf size} of those records. */
   long unacknowledgedBytes;
 
+  /** Whether the last delivery has used up the credit, with nothing to expect from the others. */
+  boolean outOfCredit;
+
   /** True unless the last response reached the end of the log. */
   boolean mayHaveBacklog;
 

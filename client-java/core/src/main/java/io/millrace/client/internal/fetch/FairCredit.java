@@ -15,9 +15,8 @@ import java.util.Collection;
  *   <li><b>Reserve.</b> Delivered records cannot be recalled, so an eighth of the limit is divided
  *       into a minimum for each partition. An idle partition can therefore start even if a stuck
  *       one has taken all it could.
- *   <li><b>Size.</b> Once the unacknowledged records take half of the byte limit, a partition gets
- *       only its equal part of the other half. Otherwise, a thousand large records would fill the
- *       heap.
+ *   <li><b>Size.</b> Each partition has an equal part of half of the byte limit, and all share the
+ *       other half. Otherwise, a thousand large records would fill the heap.
  * </ol>
  *
  * <p>Example with a limit of 1,000 and four partitions, each with a minimum of 31. While only A has
@@ -57,7 +56,7 @@ final class FairCredit {
     freeBytes = state.prefetch.bytes() / 2;
     byteShare = freeBytes / partitions;
     for (Cursor cursor : cursors) {
-      freeBytes -= cursor.unacknowledgedBytes;
+      freeBytes -= sharedBytes(cursor);
       unusedMinimums -= Math.min(minimum, cursor.unacknowledged);
     }
   }
@@ -98,8 +97,13 @@ final class FairCredit {
   }
 
   void chargeBytes(Cursor cursor, long bytes) {
-    freeBytes -= bytes;
+    freeBytes += sharedBytes(cursor);
     cursor.unacknowledgedBytes += bytes;
+    freeBytes -= sharedBytes(cursor);
+  }
+
+  private long sharedBytes(Cursor cursor) {
+    return Math.max(0, cursor.unacknowledgedBytes - byteShare);
   }
 
   /** Charges delivered records to the partition. */

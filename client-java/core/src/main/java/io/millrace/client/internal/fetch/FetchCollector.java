@@ -13,6 +13,7 @@ import io.millrace.protocol.batch.InvalidBatchException;
 import io.millrace.protocol.batch.RecordView;
 import java.util.ArrayDeque;
 import java.util.ArrayList;
+import java.util.Collection;
 import java.util.Comparator;
 import java.util.List;
 import org.slf4j.Logger;
@@ -74,6 +75,11 @@ final class FetchCollector {
     } finally {
       state.collecting = null;
     }
+    Collection<Cursor> cursors = state.cursors.values();
+    boolean expectsMore =
+        cursors.stream()
+            .anyMatch(each -> each.demand() > each.unacknowledged && credit.availableTo(each) > 0);
+    cursors.forEach(each -> each.outOfCredit = !expectsMore && credit.availableTo(each) == 0);
     return out;
   }
 

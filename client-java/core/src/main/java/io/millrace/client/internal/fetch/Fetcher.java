@@ -64,11 +64,16 @@ public final class Fetcher {
    * A snapshot of one partition.
    *
    * @param position the offset of the next record to deliver
+   * @param outOfCredit whether more records can be delivered only after some are released
    * @param recordsLost how many records were skipped because of retention
    * @param failure the error that has stopped the partition, or null
    */
   public record Status(
-      long position, boolean paused, long recordsLost, @Nullable MillraceException failure) {}
+      long position,
+      boolean paused,
+      boolean outOfCredit,
+      long recordsLost,
+      @Nullable MillraceException failure) {}
 
   /** The approximate heap usage of a header, without its bytes. */
   private static final int HEADER_BYTES = 96;
@@ -341,7 +346,13 @@ public final class Fetcher {
 
     public Status status() {
       return state.withLock(
-          () -> new Status(cursor.position, cursor.paused, cursor.recordsLost, cursor.failure));
+          () ->
+              new Status(
+                  cursor.position,
+                  cursor.paused,
+                  cursor.outOfCredit,
+                  cursor.recordsLost,
+                  cursor.failure));
     }
 
     /** Returns one line with the position, the current activity and the last error. */

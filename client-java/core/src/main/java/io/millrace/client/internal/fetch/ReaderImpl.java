@@ -224,7 +224,7 @@ public final class ReaderImpl<K, V> implements Reader<K, V> {
         for (int i = deliveries.size() - 1; i >= records.size(); i--) {
           deliveries.get(i).handle().seek(deliveries.get(i).record().offset());
         }
-        if (FailureKind.of(e) != FailureKind.RETRYABLE) {
+        if (FailureKind.of(e) != FailureKind.UNAVAILABLE) {
           delivery
               .handle()
               .fail(

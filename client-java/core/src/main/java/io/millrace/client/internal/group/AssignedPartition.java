@@ -124,6 +124,15 @@ public final class AssignedPartition {
   /** Whether this instance was closed by something other than a final commit or a seek. */
   boolean lost;
 
+  /** Whether the partition gets no more records until some are acknowledged. */
+  boolean outOfCredit;
+
+  /** When a record was last acknowledged. */
+  public long finishedNanos;
+
+  /** Why a record was last retried. */
+  public String lastFailure = "";
+
   AssignedPartition(Assigned assignment, GroupSession session) {
     ConsumerConfig config = session.config;
     this.session = session;
@@ -136,6 +145,10 @@ public final class AssignedPartition {
 
   public boolean isActive() {
     return state == State.ACTIVE;
+  }
+
+  public boolean isOutOfCredit() {
+    return outOfCredit;
   }
 
   /** Returns whether progress can be committed. */

@@ -20,9 +20,13 @@ import io.millrace.client.internal.group.AssignedPartition.AwaitingCommit;
 import io.millrace.client.internal.group.AssignedPartition.State;
 import io.millrace.client.internal.group.Membership.Assigned;
 import io.millrace.client.internal.group.Membership.PartitionId;
+import io.millrace.client.internal.handle.Counters;
+import io.millrace.client.internal.handle.Session;
 import io.millrace.client.internal.metadata.ClusterView;
 import io.millrace.client.internal.metadata.TopicView;
 import io.millrace.client.internal.util.Checks;
+import io.millrace.client.internal.util.RateLimitedLog;
+import io.millrace.client.internal.util.SessionLock;
 import io.millrace.client.internal.util.Ticks;
 import io.millrace.common.ErrorCode;
 import io.millrace.common.MillraceException;
@@ -49,6 +53,7 @@ import java.util.function.BooleanSupplier;
 import java.util.function.Consumer;
 import java.util.function.Predicate;
 import java.util.function.Supplier;
+import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -64,7 +69,7 @@ import org.slf4j.LoggerFactory;
  * <p>Methods require the {@link SessionLock} unless they state otherwise. The fetcher's lock may be
  * acquired while it is held.
  */
-public final class GroupSession {
+public final class GroupSession implements Session {
 
   private static final Logger LOG = LoggerFactory.getLogger(GroupSession.class);
 
@@ -79,7 +84,8 @@ public final class GroupSession {
   /** Signalled when a commit finishes or a partition is closed. */
   final Condition changed = lock.newCondition();
 
-  private final ParkedRecords parked;
+  int parkedRecords;
+
   private final Counters counters = new Counters();
   private final Fetcher fetcher;
   private final CoordinatorClient coordinator;
@@ -123,7 +129,6 @@ public final class GroupSession {
               records, prefetch.perPartition(), prefetch.bytes(), prefetch.maxPollRecords());
     }
 
-    this.parked = new ParkedRecords(prefetch.bytes());
     this.context = context;
     this.config = config;
     ReaderConfig fetchConfig =
@@ -140,9 +145,10 @@ public final class GroupSession {
     context.metadata().addListener(metadataListener);
     config.topics().forEach(context.metadata()::track);
     context.metadata().refresh(); // A missing topic may be tracked already.
-    lock.run(this::joinGroup);
+    lock.run(coordinator::start);
   }
 
+  @Override
   public SessionLock lock() {
     return lock;
   }
@@ -155,13 +161,21 @@ public final class GroupSession {
     return fetcher;
   }
 
-  public ParkedRecords parked() {
-    return parked;
+  /** Returns a log for the warnings of one kind. */
+  public RateLimitedLog newLog() {
+    return new RateLimitedLog(LOG, "Group " + config.group(), lock::defer);
+  }
+
+  /** Returns the records that the application has processed and not acknowledged. */
+  public Stream<PendingRecord> awaitingAck() {
+    return partitions.values().stream()
+        .flatMap(partition -> partition.awaitingAck.values().stream())
+        .filter(record -> record.processed);
   }
 
   /** Returns the number of records that are queued, parked or being processed. */
   public long unacknowledged() {
-    return fetcher.unacknowledged() + parked.count();
+    return fetcher.unacknowledged() + parkedRecords;
   }
 
   public Counters counters() {
@@ -175,12 +189,8 @@ public final class GroupSession {
 
   // Assignment
 
-  public void joinGroup() {
-    coordinator.start();
-  }
-
   /** Drops all partitions without committing and tells the coordinator. The future never fails. */
-  public CompletableFuture<Void> leaveGroup() {
+  private CompletableFuture<Void> leaveGroup() {
     apply(membership.removed());
     return coordinator.leave();
   }
@@ -461,6 +471,7 @@ public final class GroupSession {
     if (status.paused() && !partition.gapLimitReached && !partition.paused) {
       partition.fetch().resume();
     }
+    partition.outOfCredit = status.outOfCredit() || partition.gapLimitReached;
     partition.fetchPosition = status.position();
     long version = partition.progress().version();
     partition.progress().skipTo(partition.fetchPosition);
@@ -541,11 +552,12 @@ public final class GroupSession {
       AssignedPartition partition = records.get(i).partition();
       markProcessed(records.get(i));
       if (records.get(i).stopTracking()) {
-        credit++;
-        bytes += Fetcher.sizeOf(records.get(i).record());
+        credit += records.get(i).credit();
+        bytes += records.get(i).bytes();
       }
       if (i + 1 == records.size() || records.get(i + 1).partition() != partition) {
         partition.releaseCredit(credit, bytes);
+        partition.finishedNanos = Ticks.now();
         commits.onProgress(partition);
         credit = 0;
         bytes = 0;
@@ -643,8 +655,8 @@ public final class GroupSession {
       lines.add(
           "at the prefetch limit of " + fetcher.prefetchRecords() + " unacknowledged records");
     }
-    if (parked.count() > 0) {
-      lines.add(parked.count() + " records wait for or behind a retry");
+    if (parkedRecords > 0) {
+      lines.add(parkedRecords + " records wait for or behind a retry");
     }
     List<AssignedPartition> busy =
         partitions.values().stream().filter(partition -> !partition.isCaughtUp()).toList();
@@ -712,6 +724,7 @@ public final class GroupSession {
     }
   }
 
+  @Override
   public void checkNotFailed() {
     if (fatalError != null) {
       throw fatalError;
@@ -727,6 +740,7 @@ public final class GroupSession {
   }
 
   /** Starts releasing all partitions and accepts no new ones. */
+  @Override
   public void beginClose() {
     if (context.errors().hasFailed() && !stopped) {
       fail(context.closedError("client"));
@@ -737,6 +751,7 @@ public final class GroupSession {
   }
 
   /** Waits for the releases, then stops and starts to leave the group. Called without the lock. */
+  @Override
   public void drain(long timeoutMillis) {
     lock.run(
         () -> {
@@ -751,12 +766,14 @@ public final class GroupSession {
   }
 
   /** Like {@link #drain}, and waits until the member has left. */
+  @Override
   public void finishClose(long timeoutMillis) {
     drain(timeoutMillis);
     left.join();
   }
 
   /** Stops the member permanently and reports the cause. Other members take over its partitions. */
+  @Override
   public void fail(Throwable cause) {
     if (!stopped) {
       fatalError =
@@ -797,6 +814,7 @@ public final class GroupSession {
   }
 
   /** Completes when the session has stopped and left the group. Does not require the lock. */
+  @Override
   public CompletionStage<Void> whenStopped() {
     return left;
   }

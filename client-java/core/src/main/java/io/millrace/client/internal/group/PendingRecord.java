@@ -2,8 +2,9 @@ package io.millrace.client.internal.group;
 
 import io.millrace.client.consumer.ConsumerRecord;
 import io.millrace.client.internal.fetch.Fetcher;
-import io.millrace.client.internal.handle.Failure;
+import io.millrace.client.internal.handle.HeldRecord;
 import io.millrace.client.internal.handle.RecordDecoder;
+import io.millrace.client.internal.util.Ticks;
 import java.io.IOException;
 import java.lang.ref.WeakReference;
 import java.util.List;
@@ -13,13 +14,27 @@ import org.jspecify.annotations.Nullable;
  * A record that has been taken from the fetcher and not yet acknowledged or abandoned. It holds one
  * unit of prefetch credit, unless it is parked. Guarded by the session lock.
  */
-public final class PendingRecord {
+public final class PendingRecord extends HeldRecord {
+
+  /** The approximate heap usage of a record without its contents. */
+  private static final int PARKED_BYTES = 256;
+
+  /** Orders the records of a batch as they were fetched. */
+  public long sequence;
+
+  public long arrivedNanos;
+
+  /** When the record first failed or was deferred, or {@link Ticks#NEVER}. */
+  public long failingSinceNanos = Ticks.NEVER;
 
   private final AssignedPartition partition;
   private ConsumerRecord<byte[], byte[]> record;
 
   /** Weak, so that a record which the application drops without an ack does not stay in memory. */
   private volatile @Nullable WeakReference<ConsumerRecord<?, ?>> delivered;
+
+  /** Whether the application has processed the record, and only its manual ack is missing. */
+  boolean processed;
 
   private boolean parked;
   private boolean settled;
@@ -40,13 +55,14 @@ public final class PendingRecord {
     return partition;
   }
 
+  @Override
   public ConsumerRecord<byte[], byte[]> record() {
     return record;
   }
 
   /** Returns the record for one attempt. Called without the session lock. */
   public <K, V> ConsumerRecord<K, V> decode(RecordDecoder<K, V> decoder) throws IOException {
-    ConsumerRecord<K, V> decoded = decoder.decode(record);
+    ConsumerRecord<K, V> decoded = decoder.decode(record, failures + 1);
     if (partition.manualAck) {
       delivered = new WeakReference<>(decoded);
     }
@@ -63,7 +79,8 @@ public final class PendingRecord {
    * application that acknowledges every 500 large records would reach the byte limit first, and
    * wait forever.
    */
-  public void releaseContents() {
+  public void awaitAck() {
+    processed = true;
     if (settled) {
       return;
     }
@@ -77,19 +94,18 @@ public final class PendingRecord {
             null,
             null,
             List.of());
-    if (parked) {
-      partition.session.parked().add(0, -bytes);
-    } else {
-      partition.releaseCredit(0, bytes);
-    }
+    partition.releaseCredit(0, bytes);
   }
 
-  /** Exchanges the record's credit for room among the {@link ParkedRecords}, if there is any. */
+  /**
+   * Frees the credit of a record that waits for a retry, or behind one. Otherwise, one bad record
+   * of a busy key would stop its partition. The record still counts against the byte limit.
+   */
   public void park() {
-    if (!parked && !settled && !partition.session.parked().isFull()) {
+    if (!parked && !settled) {
       parked = true;
-      partition.session.parked().add(1, Fetcher.sizeOf(record));
-      partition.releaseCredit(1, Fetcher.sizeOf(record));
+      partition.session.parkedRecords++;
+      partition.releaseCredit(1, -PARKED_BYTES);
     }
   }
 
@@ -109,8 +125,17 @@ public final class PendingRecord {
   /** Stops tracking the record and releases its credit. Idempotent. */
   void settle() {
     if (stopTracking()) {
-      partition.releaseCredit(1, Fetcher.sizeOf(record));
+      partition.releaseCredit(credit(), bytes());
     }
+  }
+
+  int credit() {
+    return parked ? 0 : 1;
+  }
+
+  /** Returns how much of the byte limit the record takes. */
+  long bytes() {
+    return Fetcher.sizeOf(record) + (parked ? PARKED_BYTES : 0);
   }
 
   /** Returns whether the caller must release the record's credit. Idempotent. */
@@ -123,14 +148,7 @@ public final class PendingRecord {
     if (partition.manualAck) {
       partition.awaitingAck.remove(record.offset());
     }
-    if (parked) {
-      partition.session.parked().add(-1, -Fetcher.sizeOf(record));
-    }
-    return !parked;
-  }
-
-  @Override
-  public String toString() {
-    return Failure.describe(record);
+    partition.session.parkedRecords -= parked ? 1 : 0;
+    return true;
   }
 }

@@ -1,151 +1,187 @@
 package io.millrace.client.internal.handle;
 
 import io.millrace.client.consumer.FailureKind;
-import io.millrace.client.internal.util.HandlerCall;
-import io.millrace.client.internal.util.RateLimitedLog;
-import java.io.IOException;
+import java.util.ArrayDeque;
 import java.util.ArrayList;
+import java.util.Deque;
+import java.util.HashSet;
+import java.util.LinkedHashMap;
 import java.util.List;
-import java.util.Objects;
-import java.util.concurrent.CancellationException;
-import java.util.concurrent.CompletionStage;
-import java.util.function.Function;
-import org.jspecify.annotations.Nullable;
+import java.util.Map;
+import java.util.Set;
 
 /**
- * Takes one record, or a batch, from its bytes to an outcome. A subclass connects it to a group or
- * a queue.
+ * The handler calls that one worker makes for a record or a batch. A single record takes one call.
  *
- * <p>A failure counts against a record only if that record ran alone. A failed batch is split in
- * halves, which run in order. Here, a2 is bad:
+ * <p>A batch that fails permanently is split in halves, which run in order. After an unknown
+ * failure, the cause may be a bad record or the dependency. Splitting for a rate limit would turn
+ * one refused call into a thousand. So one record runs alone first, as a <em>probe</em>:
  *
  * <pre>
- * a1 a2 b1 a3    fails
- * a1 a2          fails
- * a1             succeeds
- *    a2          fails alone, and is retried or given up
- *       b1       succeeds; a3 is left out, because it must wait for a2
+ * a2 is bad                                   the database is down
+ *
+ * a1 a2 b1 a3 c1    fails                     a1 a2 b1 a3 c1    fails
+ *       b1          the probe succeeds              b1          the probe fails,
+ * a1 a2             fails                                       so all five wait
+ * a1                the probe succeeds
+ *    a2             fails alone, and waits
+ *             c1    succeeds; a3 is left out, because it must wait for a2
  * </pre>
  *
- * <p>The methods run the application's code, so they are called without a lock.
+ * <p>The worker alternates between {@link #nextCall} and reporting the result. It may also skip the
+ * report, which leaves the records without an outcome. Guarded by the session lock.
  *
- * @param <T> how the group or the queue tracks a record
- * @param <R> the record that the handler gets
+ * @param <T> how the source tracks a record
  */
-public abstract class Attempt<T, R> {
+final class Attempt<T extends HeldRecord> {
 
-  /** Start this, and pass its result to {@link #finish}. */
-  public final HandlerCall call = new HandlerCall(this::run);
+  final List<T> records;
 
-  public final List<T> records;
+  private final Engine<T> engine;
+  private final long startedNanos;
 
-  private final Handler<R> handler;
-  private final Function<Throwable, @Nullable FailureKind> classifier;
-  private final RateLimitedLog log;
+  /** The parts that have no result yet, in order. The first one is the current call. */
+  private final Deque<List<T>> parts = new ArrayDeque<>(1);
 
-  /** The records to which the result of the call applies. Empty after a split. */
-  private List<T> called = List.of();
+  /** The keys whose remaining records have left the batch, to wait behind one that has failed. */
+  private final Set<Object> stoppedKeys = new HashSet<>();
 
-  /** Once a part has been skipped, the later ones must not overtake it. */
-  private boolean stopped;
+  /** Whether the first part is a probe. The second is then the rest of its batch. */
+  private boolean probing;
 
-  protected Attempt(
-      List<T> records,
-      Handler<R> handler,
-      Function<Throwable, @Nullable FailureKind> classifier,
-      RateLimitedLog log) {
+  private boolean awaitingResult;
+
+  Attempt(Engine<T> engine, List<T> records) {
+    this.engine = engine;
     this.records = records;
-    this.handler = handler;
-    this.classifier = classifier;
-    this.log = log;
+    this.startedNanos = engine.clock.getAsLong();
+    parts.add(records);
   }
 
-  /** Returns those of the records that the handler may get now. */
-  protected abstract List<T> runnable(List<T> part);
-
-  /** Returns false during a {@link Slowdown}, a pause or a close. */
-  protected abstract boolean maySplit();
-
-  /** Returns null if the application has acknowledged the record in a call that then failed. */
-  protected abstract @Nullable R decode(T record) throws IOException;
-
-  protected abstract void succeeded(List<T> part);
-
-  protected abstract void failed(T record, Failure failure);
-
-  private CompletionStage<?> run() throws Exception {
-    called = runnable(records);
-    try {
-      return callHandler(called);
-    } catch (Exception | StackOverflowError e) {
-      if (called.size() == 1) {
-        throw e;
+  /** Returns the records of the next call. If there are none, the attempt has ended. */
+  List<T> nextCall() {
+    if (awaitingResult) {
+      engine.budget.callEnded(parts.getFirst().get(0));
+    }
+    while (!awaitingResult && !parts.isEmpty()) {
+      List<T> part = withoutStoppedKeys(parts.pop());
+      if (!part.isEmpty()) {
+        parts.push(part);
+        if (!engine.mayStart() || !mayRun(part)) {
+          break;
+        }
+        awaitingResult = true;
+        engine.callStarted(part);
+        return part;
       }
-      log.warn("failed to process a batch of " + called.size() + " records; splitting it", e);
     }
-    List<T> batch = called;
-    called = List.of();
-    split(batch);
-    return HandlerCall.DONE;
+    parts.forEach(part -> engine.source.release(stopKeys(part)));
+    engine.source.workerFinished(records, engine.clock.getAsLong() - startedNanos);
+    return List.of();
   }
 
-  private CompletionStage<?> callHandler(List<T> part) throws Exception {
-    List<R> decoded = new ArrayList<>(part.size());
+  boolean mayRun(List<T> part) {
     for (T record : part) {
-      decoded.add(decode(record));
+      if (!engine.source.mayRun(record)) {
+        return false;
+      }
     }
-    decoded.removeIf(Objects::isNull);
-    return decoded.isEmpty() ? HandlerCall.DONE : handler.body().handle(decoded);
+    return true;
+  }
+
+  void succeeded() {
+    finish(endCall());
+    if (probing) {
+      probing = false;
+      split(parts.pop());
+    }
+  }
+
+  /** Reports a failure of the whole call. */
+  void failed(Failure failure) {
+    List<T> call = endCall();
+    FailureKind kind = engine.judge(call, failure);
+    boolean wasProbe = probing;
+    probing = false;
+    if (call.size() > 1 && kind == FailureKind.PERMANENT) {
+      split(call);
+    } else if (call.size() > 1 && kind == FailureKind.UNKNOWN) {
+      engine.log.warn(
+          "failed to process a batch of " + call.size() + " records; trying one of them alone",
+          failure.cause());
+      probe(call);
+    } else {
+      Map<T, Failure> failures = new LinkedHashMap<>();
+      stopKeys(call).forEach(record -> failures.put(record, failure));
+      boolean batchWaits = wasProbe && kind == FailureKind.UNKNOWN;
+      engine.failed(kind, failures, batchWaits ? stopKeys(parts.pop()) : List.of());
+    }
+  }
+
+  /** Reports that the handler has named the records that failed, and has done the others. */
+  void failed(Map<T, Failure> named) {
+    if (parts.getFirst().size() == 1) {
+      failed(named.values().iterator().next()); // This may be a probe.
+      return;
+    }
+    List<T> done = new ArrayList<>();
+    Map<FailureKind, Map<T, Failure>> byKind = new LinkedHashMap<>();
+    for (T record : endCall()) {
+      Failure failure = named.get(record);
+      if (failure == null && !stoppedKeys.contains(record.orderingKey)) {
+        done.add(record);
+      } else if (failure != null && stoppedKeys.add(record.orderingKey)) {
+        byKind.computeIfAbsent(failure.kind(), kind -> new LinkedHashMap<>()).put(record, failure);
+      }
+    }
+    if (!done.isEmpty()) {
+      finish(done);
+    }
+    for (Map<T, Failure> failures : byKind.values()) {
+      Failure first = failures.values().iterator().next();
+      engine.failed(engine.judge(List.copyOf(failures.keySet()), first), failures, List.of());
+    }
+  }
+
+  private List<T> endCall() {
+    awaitingResult = false;
+    engine.budget.callEnded(parts.getFirst().get(0));
+    return parts.pop();
+  }
+
+  private void finish(List<T> done) {
+    engine.succeeded(done);
+    engine.source.succeeded(done);
   }
 
   private void split(List<T> batch) {
-    int middle = batch.size() / 2;
-    runPart(batch.subList(0, middle));
-    runPart(batch.subList(middle, batch.size()));
-  }
-
-  /** Only a blocking handler gets batches, so the outcome is known when the call returns. */
-  private void runPart(List<T> half) {
-    Thread.interrupted(); // A flag that the failed call has left set must not fail this one.
-    stopped |= !maySplit();
-    List<T> part = stopped ? List.of() : runnable(half);
-    try {
-      callHandler(part);
-    } catch (Exception | StackOverflowError e) {
-      if (part.size() == 1) {
-        settle(part, e);
-      } else {
-        split(part);
-      }
-      return;
-    }
-    settle(part, null);
+    parts.push(batch.subList(batch.size() / 2, batch.size()));
+    parts.push(batch.subList(0, batch.size() / 2));
   }
 
   /**
-   * Applies the result of the call. The caller then gives back the records that have no outcome.
-   *
-   * @param thrown null for a success
-   * @throws Error if that is the result, and it {@linkplain Failure#isFatal is fatal}
+   * Chooses a record that is the first of its key, and if possible has not failed alone. The choice
+   * is random, because bad records often come in runs.
    */
-  public final void finish(Throwable thrown) {
-    if (Failure.isFatal(thrown)) {
-      throw (Error) thrown;
-    }
-    if (called.isEmpty() && thrown != null && !(thrown instanceof CancellationException)) {
-      throw new IllegalStateException("failed to apply the outcome of a split batch", thrown);
-    }
-    settle(called, thrown);
+  private void probe(List<T> batch) {
+    Set<Object> keys = new HashSet<>();
+    List<T> heads = batch.stream().filter(record -> keys.add(record.orderingKey)).toList();
+    List<T> untried = heads.stream().filter(record -> !record.failedAlone).toList();
+    List<T> candidates = untried.isEmpty() ? heads : untried;
+    T probe = candidates.get(engine.random.nextInt(candidates.size()));
+    parts.push(batch.stream().filter(record -> record != probe).toList());
+    parts.push(List.of(probe));
+    probing = true;
   }
 
-  private void settle(List<T> part, @Nullable Throwable thrown) {
-    if (part.isEmpty()) {
-      return;
-    }
-    if (thrown == null) {
-      succeeded(part);
-    } else {
-      failed(part.get(0), Failure.classify(thrown, classifier));
-    }
+  private List<T> withoutStoppedKeys(List<T> part) {
+    return stoppedKeys.isEmpty()
+        ? part
+        : part.stream().filter(record -> !stoppedKeys.contains(record.orderingKey)).toList();
+  }
+
+  /** Takes the keys of these records out of the batch, and returns the first record of each. */
+  private List<T> stopKeys(List<T> part) {
+    return part.stream().filter(record -> stoppedKeys.add(record.orderingKey)).toList();
   }
 }

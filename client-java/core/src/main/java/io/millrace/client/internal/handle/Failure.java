@@ -3,16 +3,21 @@ package io.millrace.client.internal.handle;
 import io.millrace.client.consumer.ConsumerRecord;
 import io.millrace.client.consumer.FailureHeaders;
 import io.millrace.client.consumer.FailureKind;
+import io.millrace.client.errors.UnavailableException;
+import java.time.Duration;
 import java.util.List;
 import java.util.Objects;
 import java.util.function.Function;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
+import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
 /** What a serde or a handler has thrown for one record, and whether a retry can help. */
 public record Failure(Throwable cause, FailureKind kind) {
 
+  private static final int MAX_CAUSES = 16;
+  private static final Duration MAX_PAUSE = Duration.ofHours(1);
   private static final List<String> TRACE_HEADERS = List.of("traceparent", "b3", "X-B3-TraceId");
   private static final Pattern TRACE_ID = Pattern.compile("[0-9a-f]{16,32}");
 
@@ -41,6 +46,19 @@ public record Failure(Throwable cause, FailureKind kind) {
    */
   public static boolean isFatal(Throwable cause) {
     return cause instanceof Error && !(cause instanceof StackOverflowError);
+  }
+
+  /** Returns the least pause that an {@link UnavailableException} among the causes asks for. */
+  long retryAfterNanos() {
+    return Stream.iterate(cause, Objects::nonNull, Throwable::getCause)
+        .limit(MAX_CAUSES)
+        .flatMap(
+            each ->
+                each instanceof UnavailableException e ? e.retryAfter().stream() : Stream.empty())
+        .filter(wait -> !wait.isNegative())
+        .mapToLong(wait -> (wait.compareTo(MAX_PAUSE) < 0 ? wait : MAX_PAUSE).toNanos())
+        .findFirst()
+        .orElse(0);
   }
 
   /** Returns the class and the message of the cause. */

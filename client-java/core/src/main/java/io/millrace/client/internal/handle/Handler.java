@@ -1,6 +1,5 @@
 package io.millrace.client.internal.handle;
 
-import io.millrace.client.internal.util.HandlerCall;
 import java.util.List;
 import java.util.concurrent.CompletionStage;
 

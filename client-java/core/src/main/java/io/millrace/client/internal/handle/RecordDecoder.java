@@ -2,6 +2,7 @@ package io.millrace.client.internal.handle;
 
 import io.millrace.client.consumer.ConsumerRecord;
 import io.millrace.client.internal.util.Checks;
+import io.millrace.client.internal.util.TextHeaders;
 import io.millrace.client.serialization.Serde;
 import io.millrace.common.Header;
 import java.io.IOException;
@@ -26,20 +27,21 @@ public record RecordDecoder<K, V>(Serde<K> keySerde, Serde<V> valueSerde) {
    * @throws IOException if a serde had to wrap one. A classifier thus sees the same exception from
    *     a serde as from a handler.
    */
-  public ConsumerRecord<K, V> decode(ConsumerRecord<byte[], byte[]> stored) throws IOException {
-    var copy =
-        new ConsumerRecord<>(
-            stored.topic(),
-            stored.partition(),
-            stored.offset(),
-            stored.timestampMillis(),
-            copy(stored.key()),
-            copy(stored.value()),
-            copy(stored.storedHeaders()));
+  public ConsumerRecord<K, V> decode(ConsumerRecord<byte[], byte[]> stored, int attempt)
+      throws IOException {
+    List<Header> storedHeaders = copy(stored.storedHeaders());
+    List<Header> headers = TextHeaders.forwardable(storedHeaders);
     try {
-      return copy.withKeyValue(
-          keySerde.deserialize(copy.topic(), copy.headers(), copy.key()),
-          valueSerde.deserialize(copy.topic(), copy.headers(), copy.value()));
+      return new ConsumerRecord<>(
+          stored.topic(),
+          stored.partition(),
+          stored.offset(),
+          stored.timestampMillis(),
+          keySerde.deserialize(stored.topic(), headers, copy(stored.key())),
+          valueSerde.deserialize(stored.topic(), headers, copy(stored.value())),
+          headers,
+          storedHeaders,
+          attempt);
     } catch (UncheckedIOException e) {
       throw e.getCause();
     }

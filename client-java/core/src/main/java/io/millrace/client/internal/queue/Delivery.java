@@ -2,15 +2,16 @@ package io.millrace.client.internal.queue;
 
 import io.millrace.client.consumer.ConsumerRecord;
 import io.millrace.client.internal.fetch.Fetcher;
-import io.millrace.client.internal.handle.Failure;
+import io.millrace.client.internal.handle.HeldRecord;
 import io.millrace.client.internal.util.Ticks;
+import io.millrace.protocol.message.AcquiredRange;
 import io.millrace.protocol.message.QueuePriority;
 
 /**
  * One delivery of a record to this consumer. Guarded by the session's lock; times are in {@link
  * Ticks}.
  */
-final class Delivery {
+final class Delivery extends HeldRecord {
   final ConsumerRecord<byte[], byte[]> record;
   final long lease;
   final int count;
@@ -25,26 +26,33 @@ final class Delivery {
   /** The client's estimate of when the lease ends. The leader has the last word. */
   volatile long expiresNanos;
 
-  /** When the application's time for a taken record ends. The lease is kept alive until then. */
+  /** When a polling application's time for the record ends. The lease is kept alive until then. */
   long deadlineNanos;
 
   /** Whether the session has failed the attempt at its deadline. */
   volatile boolean timedOut;
 
   boolean extending;
-  boolean settled;
+  volatile boolean settled;
 
   Delivery(
       ConsumerRecord<byte[], byte[]> record,
       long lease,
-      int count,
+      AcquiredRange range,
       QueuePriority priority,
       boolean lastAttempt) {
     this.lastAttempt = lastAttempt;
     this.priority = priority;
     this.record = record;
     this.lease = lease;
-    this.count = count;
+    this.count = range.getDeliveryCount();
+    this.failures = count - 1;
+    this.isRetry = range.getRedelivered();
+  }
+
+  @Override
+  public ConsumerRecord<byte[], byte[]> record() {
+    return record;
   }
 
   /** Returns whether the lease has ended, with no extension on its way. */
@@ -54,10 +62,5 @@ final class Delivery {
 
   long bytes() {
     return Fetcher.sizeOf(record);
-  }
-
-  @Override
-  public String toString() {
-    return Failure.describe(record);
   }
 }

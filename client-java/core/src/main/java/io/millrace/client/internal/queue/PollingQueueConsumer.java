@@ -2,9 +2,11 @@ package io.millrace.client.internal.queue;
 
 import io.millrace.client.consumer.ConsumerStats;
 import io.millrace.client.internal.ClientContext;
+import io.millrace.client.internal.handle.Engine;
 import io.millrace.client.internal.handle.Failure;
 import io.millrace.client.internal.handle.RecordDecoder;
 import io.millrace.client.internal.util.Checks;
+import io.millrace.client.internal.util.SessionLock;
 import io.millrace.client.internal.util.StagedClose;
 import io.millrace.client.internal.util.Ticks;
 import io.millrace.client.queue.QueueConsumer;
@@ -16,6 +18,7 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
 import java.util.concurrent.TimeUnit;
+import java.util.concurrent.locks.Condition;
 import java.util.function.Consumer;
 
 /** Implements {@link QueueConsumer} on the application's threads. */
@@ -28,6 +31,13 @@ public final class PollingQueueConsumer<K, V> implements QueueConsumer<K, V>, St
   private final RecordDecoder<K, V> decoder;
   private final Consumer<StagedClose> onClose;
   private final QueueSession session;
+  private final Engine<Delivery> engine;
+  private final SessionLock lock;
+  private final Condition available;
+
+  // Guarded by the lock.
+  private int waitingPolls;
+  private boolean woken;
 
   public PollingQueueConsumer(
       ClientContext context,
@@ -40,12 +50,11 @@ public final class PollingQueueConsumer<K, V> implements QueueConsumer<K, V>, St
     this.onClose = onClose;
     this.session =
         new QueueSession(
-            context,
-            jobs,
-            config,
-            config.prefetch().orElse(DEFAULT_PREFETCH),
-            Duration.ZERO,
-            false);
+            context, jobs, config, config.prefetch().orElse(DEFAULT_PREFETCH), 1, true);
+    this.engine = session.engine;
+    this.lock = session.lock();
+    this.available = lock.newCondition();
+    session.start(available::signalAll);
   }
 
   @Override
@@ -53,21 +62,55 @@ public final class PollingQueueConsumer<K, V> implements QueueConsumer<K, V>, St
     long deadline =
         Ticks.now() + TimeUnit.MILLISECONDS.toNanos(Checks.millis("timeout", timeout, 0));
     while (true) {
-      List<Delivery> deliveries =
-          session.take(config.prefetch().isPresent() ? session.recordsPerRequest() : 1, deadline);
+      List<Delivery> deliveries = lock.get(() -> takeOrWait(deadline));
       session.checkOpen();
       List<QueueRecord<K, V>> records = new ArrayList<>(deliveries.size());
+      List<Delivery> decoded = new ArrayList<>(deliveries.size());
       for (Delivery delivery : deliveries) {
         try {
-          records.add(new LeasedRecord<>(session, delivery, decoder.decode(delivery.record)));
+          records.add(LeasedRecord.decode(session, delivery, decoder));
+          decoded.add(delivery);
         } catch (Exception | StackOverflowError e) {
-          session.settleFailed(delivery, Failure.classify(e, config.classifier()));
+          Failure failure = Failure.classify(e, config.classifier());
+          lock.run(() -> engine.failed(delivery, failure));
         }
+      }
+      if (!decoded.isEmpty()) {
+        lock.run(() -> engine.breaker.succeeded(decoded));
       }
       if (deliveries.isEmpty() || !records.isEmpty() || Ticks.now() >= deadline) {
         return records;
       }
     }
+  }
+
+  /** Returns no records at the deadline, or after a wakeup, an interrupt or a close. */
+  private List<Delivery> takeOrWait(long deadlineNanos) {
+    waitingPolls++;
+    List<Delivery> deliveries = engine.take(pollSize());
+    while (deliveries.isEmpty() && mayWait(deadlineNanos)) {
+      session.setDemand(engine.mayStart() ? (long) waitingPolls * pollSize() : 0);
+      lock.await(available, Math.min(deadlineNanos, engine.nextTakeNanos(pollSize())));
+      deliveries = engine.take(pollSize());
+    }
+    waitingPolls--;
+    woken = false;
+    // After an empty poll, the next records are leased for the next one.
+    int polls = Math.max(waitingPolls, deliveries.isEmpty() ? 1 : 0);
+    session.setDemand(engine.mayStart() ? (long) polls * pollSize() : 0);
+    deliveries.forEach(delivery -> engine.callStarted(List.of(delivery)));
+    return deliveries;
+  }
+
+  private int pollSize() {
+    return config.prefetch().isEmpty() || engine.breaker.isOpen() ? 1 : session.recordsPerRequest();
+  }
+
+  private boolean mayWait(long deadlineNanos) {
+    return !woken
+        && !session.isClosing()
+        && Ticks.now() < deadlineNanos
+        && !Thread.currentThread().isInterrupted();
   }
 
   @Override
@@ -87,7 +130,11 @@ public final class PollingQueueConsumer<K, V> implements QueueConsumer<K, V>, St
 
   @Override
   public void wakeup() {
-    session.wakeup();
+    lock.run(
+        () -> {
+          woken = true;
+          available.signal();
+        });
   }
 
   @Override
@@ -102,7 +149,7 @@ public final class PollingQueueConsumer<K, V> implements QueueConsumer<K, V>, St
 
   @Override
   public void drain(long timeoutMillis) {
-    session.abandonTaken();
+    session.drain(timeoutMillis);
   }
 
   @Override

@@ -8,17 +8,21 @@ import io.millrace.client.consumer.FailureKind;
 import io.millrace.client.errors.ClientClosedException;
 import io.millrace.client.errors.LeaseLostException;
 import io.millrace.client.internal.ClientContext;
-import io.millrace.client.internal.group.Counters;
-import io.millrace.client.internal.group.SessionLock;
+import io.millrace.client.internal.handle.Counters;
+import io.millrace.client.internal.handle.Engine;
 import io.millrace.client.internal.handle.Failure;
-import io.millrace.client.internal.handle.Slowdown;
+import io.millrace.client.internal.handle.RecordSource;
+import io.millrace.client.internal.handle.RetryBudget;
+import io.millrace.client.internal.handle.Session;
 import io.millrace.client.internal.handle.Stall;
+import io.millrace.client.internal.handle.StallMonitor;
 import io.millrace.client.internal.metadata.RequestDriver;
 import io.millrace.client.internal.network.Api;
 import io.millrace.client.internal.queue.Isolation.Stage;
 import io.millrace.client.internal.queue.Settler.Item;
 import io.millrace.client.internal.util.Deadline;
 import io.millrace.client.internal.util.RateLimitedLog;
+import io.millrace.client.internal.util.SessionLock;
 import io.millrace.client.internal.util.Ticks;
 import io.millrace.client.queue.QueueConsumerConfig;
 import io.millrace.common.ErrorCode;
@@ -27,17 +31,19 @@ import io.millrace.common.Outcome;
 import io.millrace.protocol.message.QueueInfo;
 import io.millrace.protocol.message.QueueListRequest;
 import io.millrace.protocol.message.QueueListResponse;
-import io.millrace.protocol.message.QueueSettings;
+import io.millrace.protocol.message.QueueReceiveResponse;
 import io.millrace.protocol.message.SettleAction;
 import io.millrace.protocol.message.Settlement;
-import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Comparator;
+import java.util.HashMap;
 import java.util.HashSet;
 import java.util.List;
+import java.util.Map;
 import java.util.Optional;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CompletionStage;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.locks.Condition;
@@ -54,19 +60,24 @@ import org.slf4j.LoggerFactory;
  * </pre>
  *
  * <p>A record uses one credit until its settlement is sent or its lease ends. Leases are extended
- * when a third of their time has passed. After the extension limit, a buffered record is released.
+ * when a third of their time has passed. A record that waits for a poll is released instead.
  *
  * <p>The session keeps the lease of a taken record alive even if the application never settles it.
- * When the application's time is up, the session fails the attempt. So a lease expires at the
- * leader only if the consumer has vanished, and only that can make a record a suspect.
+ * When a poller's time is up, the session fails the attempt, and a handler has its timeout. So a
+ * lease expires at the leader only if the consumer has vanished, and only that can make a record a
+ * suspect.
  *
  * <p>The prefetch is only an upper limit. The session leases what the application is waiting for,
  * plus a {@link ReadAhead}. A record that may be crashing consumers bypasses the buffer and gets an
  * {@link Isolation}.
  *
- * <p>Thread-safe. The application is never called under the lock.
+ * <p>The leader keeps the failed records and schedules their retries. So the session applies the
+ * {@link RetryBudget} to what it asks for, rather than to what it holds.
+ *
+ * <p>The methods of the two interfaces state whether they require the lock. The others take it
+ * themselves, unless they say otherwise. The application is never called under the lock.
  */
-final class QueueSession {
+final class QueueSession implements RecordSource<Delivery>, Session {
 
   private static final Logger LOG = LoggerFactory.getLogger(QueueSession.class);
 
@@ -75,36 +86,49 @@ final class QueueSession {
   private static final long MISSING_RETRY_NANOS = TimeUnit.SECONDS.toNanos(1);
   private static final long MAX_CHECK_NANOS = TimeUnit.MILLISECONDS.toNanos(500);
   private static final long MIN_CLOSE_MILLIS = 2_000;
-  private static final long POSTPONE_MILLIS = 5_000;
+  private static final long POSTPONE_NANOS = TimeUnit.SECONDS.toNanos(5);
   private static final long SUSPECT_POSTPONE_MILLIS = 1_000;
   private static final long FIRST_DRAIN_NANOS = TimeUnit.SECONDS.toNanos(5);
-  private static final long MAX_BUFFERED_BYTES = 32 << 20;
+
+  /** How long a failure is remembered without another. That spans the default backoffs. */
+  private static final long FAILURE_MEMORY_NANOS = TimeUnit.SECONDS.toNanos(40);
+
+  /** How many redeliveries a request may lease, and for how long it may wait under that limit. */
+  record RetryLimit(int records, long millis) {}
+
+  /** The failures in a partition since this consumer has last finished one of its records. */
+  private record Failing(Unfinished work, long lastNanos) {}
+
+  final Engine<Delivery> engine;
 
   private final ClientContext context;
   private final RunningJobs running;
   private final QueueConsumerConfig config;
-  private final long maxExtensionNanos;
   private final int prefetch;
-  private final boolean fillsBatches;
-  private final Slowdown slowdown = new Slowdown();
+  private final int batchSize;
+  private final boolean polled;
   private final Counters counters = new Counters();
-  private final RateLimitedLog stallLog;
+  private final StallMonitor monitor;
   final RateLimitedLog log;
   private final SessionLock lock = new SessionLock();
-  private final Condition available = lock.newCondition();
   private final Condition requestFinished = lock.newCondition();
   private final DeliveryBuffer buffered = new DeliveryBuffer();
   private final ReadAhead readAhead;
   private final AtomicBoolean receiveScheduled = new AtomicBoolean();
   private final Set<Delivery> taken = new HashSet<>();
   private final List<Item> unsent = new ArrayList<>();
+  private final Map<Integer, Failing> failing = new HashMap<>();
+  private final CompletableFuture<Void> failed = new CompletableFuture<>();
+
+  /** Wakes a thread that waits for records. Called under the lock. */
+  private Runnable onAvailable = () -> {};
 
   // Set when the queue's definition arrives, and replaced if the queue is created again.
   private @Nullable Settler settler;
   private @Nullable Receiver receiver;
 
-  @SuppressWarnings("NullAway.Init") // Set by start.
-  private QueueSettings settings;
+  private boolean ordered;
+  private int maxAttempts;
 
   private long leaseNanos;
 
@@ -120,16 +144,12 @@ final class QueueSession {
   /** Suspects are left to other processes until this time. */
   private long noIsolationUntilNanos;
 
-  /** The number of records that blocked calls of {@link #take} are waiting for. */
-  private long awaited;
+  /** The number of records that the application could start now. */
+  private long demand;
 
-  /** The number of records that the last call asked for, if it returned none. */
-  private int unmet;
+  private long takenBytes;
 
   private long maxUnsettled;
-  private boolean stallLogged;
-  private boolean woken;
-  private boolean paused;
   private volatile boolean closing;
   private boolean closed;
 
@@ -140,25 +160,41 @@ final class QueueSession {
   private volatile @Nullable MillraceException fatalError;
 
   /**
-   * @param fillsBatches whether {@link #take} serves a batch handler
+   * @param batchSize the most records in one call of the handler
+   * @param polled whether the application polls, and so settles each record itself
    */
   QueueSession(
       ClientContext context,
       RunningJobs running,
       QueueConsumerConfig config,
       int prefetch,
-      Duration maxExtension,
-      boolean fillsBatches) {
+      int batchSize,
+      boolean polled) {
     this.prefetch = prefetch;
-    this.fillsBatches = fillsBatches;
+    this.batchSize = batchSize;
+    this.polled = polled;
     this.running = running;
     this.context = context;
     this.config = config;
-    this.maxExtensionNanos = maxExtension.toNanos();
     this.readAhead = new ReadAhead(prefetch);
-    this.log = new RateLimitedLog(LOG, config.queue(), context.callbacks());
-    this.stallLog = new RateLimitedLog(LOG, config.queue(), context.callbacks());
+    this.log = newLog();
+    this.engine = new Engine<>(this, counters, newLog(), POSTPONE_NANOS);
+    this.monitor = new StallMonitor(engine, config.handlerTimeout(), newLog());
+  }
+
+  private RateLimitedLog newLog() {
+    return new RateLimitedLog(LOG, "Queue " + config.queue(), context.callbacks());
+  }
+
+  /** Looks up the queue and begins to receive. Called once. */
+  void start(Runnable onAvailable) {
+    this.onAvailable = onAvailable;
     lookUp(Deadline.after(context.config().unknownTopicMillis()));
+  }
+
+  @Override
+  public SessionLock lock() {
+    return lock;
   }
 
   /** An unknown queue is retried for a moment, because a broker may not have learned of it yet. */
@@ -170,7 +206,7 @@ final class QueueSession {
             Api.QUEUE_LIST,
             context.newDeadline(),
             ctx -> request.setContext(ctx).build(),
-            response -> lock.get(() -> start(response)))
+            response -> lock.get(() -> onQueueFound(response)))
         .exceptionally(
             failure -> {
               onLookupFailed((MillraceException) failure, grace);
@@ -205,14 +241,14 @@ final class QueueSession {
   /** Handles the error that has stopped the receiver. */
   void onReceiverStopped(MillraceException error) {
     if (error.code() == ErrorCode.UNKNOWN_QUEUE && config.waitForQueue()) {
-      lock.run(() -> untaken().forEach(this::releaseUntaken));
+      lock.run(this::releaseUntaken);
       awaitQueue(error);
     } else {
       fail(error);
     }
   }
 
-  private Void start(QueueListResponse response) {
+  private Void onQueueFound(QueueListResponse response) {
     QueueInfo queue = response.getQueues(0);
     context.metadata().track(queue.getTopic());
     context.metadata().refreshSoon();
@@ -220,10 +256,11 @@ final class QueueSession {
     lookupError = null;
     settler = new Settler(context, queue, this::onSettled);
     receiver = new Receiver(context, this, queue, settler);
-    settings = queue.getSettings();
-    setLease(settings.getLeaseMillis());
+    ordered = queue.getSettings().getOrdered();
+    setLease(queue.getSettings().getLeaseMillis());
     if (first) {
       checkPace();
+      checkStalls();
     }
     return null;
   }
@@ -240,17 +277,39 @@ final class QueueSession {
     return lock.get(
         () -> {
           if (closing
-              || paused
+              || engine.isPaused()
               || isolation != null
               || Isolation.pauses(running)
-              || buffered.bytes() >= MAX_BUFFERED_BYTES) {
+              || isAtByteLimit()) {
             return 0;
           }
           int held = buffered.size() + taken.size() + unsent.size();
-          long demand = Math.min(Math.max(awaited, unmet), slowdown.isActive() ? 1 : prefetch);
-          long wanted = demand + readAhead.limit() - buffered.size();
+          long wanted = Math.min(demand, prefetch) + readAhead.limit() - buffered.size();
           return (int) Math.min(prefetch - held - requested, wanted - expected);
         });
+  }
+
+  private boolean isAtByteLimit() {
+    return buffered.bytes() + (polled ? 0 : takenBytes) >= config.prefetchBytes();
+  }
+
+  RetryLimit retryLimit() {
+    return lock.get(
+        () -> {
+          long now = Ticks.now();
+          long records = (long) engine.budget.allowance(now) * batchSize;
+          long millis = TimeUnit.NANOSECONDS.toMillis(engine.budget.nextRetryNanos() - now) + 1;
+          return new RetryLimit(
+              (int) Math.min(records, prefetch), records > 0 ? Long.MAX_VALUE : millis);
+        });
+  }
+
+  /** Sets how many records the application could start now. Requires the lock. */
+  void setDemand(long records) {
+    if (records > demand && readAhead.limit() < prefetch) {
+      receiveSoon(); // Otherwise the credit does not depend on the demand.
+    }
+    demand = records;
   }
 
   /** Returns the number of records that are received, and settled, together. */
@@ -270,114 +329,84 @@ final class QueueSession {
   }
 
   /** Buffers newly leased records, or returns false if the consumer is closing or paused. */
-  boolean add(List<Delivery> deliveries, long leaseMillis, boolean suspect) {
+  boolean add(List<Delivery> deliveries, QueueReceiveResponse response) {
     long now = Ticks.now();
     return lock.get(
         () -> {
-          if (closing || paused) {
+          if (closing || engine.isPaused()) {
             return false;
           }
-          setLease(leaseMillis);
+          setLease(response.getLeaseMillis());
+          maxAttempts = response.getMaxAttempts();
           for (Delivery delivery : deliveries) {
             delivery.sinceNanos = now;
             delivery.expiresNanos = now + leaseNanos;
+            // The earlier attempts of a batch's record may have been used by its batch.
+            delivery.failedAlone = batchSize == 1 ? delivery.count > 1 : delivery.lastAttempt;
             if (isolation != null) {
               enqueue(delivery, Settler.RELEASE);
-            } else if (suspect) {
+            } else if (response.getSuspect()) {
               beginIsolation(delivery);
             } else {
               buffered.add(delivery);
-              available.signal();
             }
           }
+          onAvailable.run();
           maxUnsettled = Math.max(maxUnsettled, buffered.size() + taken.size());
           return true;
         });
   }
 
-  /**
-   * Waits for records. Returns none at the deadline, or after a wakeup, an interrupt or a close.
-   */
-  List<Delivery> take(int max, long deadlineNanos) {
-    return lock.get(
-        () -> {
-          List<Delivery> deliveries = takeAvailable(max);
-          if (deliveries.isEmpty()) {
-            awaited += max;
-            if (readAhead.limit() < prefetch) {
-              receiveSoon(); // Otherwise the credit does not depend on this call.
-            }
-            while (deliveries.isEmpty() && mayWait(deadlineNanos)) {
-              lock.await(available, Math.min(deadlineNanos, nextTakeNanos(max)));
-              deliveries = takeAvailable(max);
-            }
-            awaited -= max;
-          }
-          unmet = deliveries.isEmpty() ? max : 0;
-          woken = false;
-          return deliveries;
-        });
-  }
-
-  private boolean mayWait(long deadlineNanos) {
-    return !woken
-        && !closing
-        && Ticks.now() < deadlineNanos
-        && !Thread.currentThread().isInterrupted();
-  }
-
-  private List<Delivery> takeAvailable(int max) {
+  @Override
+  public List<Delivery> take(int max) {
     List<Delivery> deliveries = new ArrayList<>(Math.min(max, buffered.size()));
     if (isolation != null) {
       advanceIsolation(deliveries);
     }
-    long now = Ticks.now();
-    if (now < nextTakeNanos(max)) {
+    if (Ticks.now() < nextTakeNanos(max)) {
       return deliveries;
     }
-    int size = slowdown.allowance(max, now);
-    slowdown.started(now);
-    if (buffered.bytes() >= MAX_BUFFERED_BYTES) {
+    if (isAtByteLimit()) {
       receiveSoon();
     }
-    while (deliveries.size() < size && !buffered.isEmpty()) {
-      if (!deliveries.isEmpty() && (runsAlone(deliveries.get(0)) || runsAlone(buffered.peek()))) {
-        break;
-      }
+    while (deliveries.size() < max
+        && !buffered.isEmpty()
+        && (deliveries.isEmpty() || mayJoin(deliveries.get(0), buffered.peek()))) {
       handOver(buffered.removeNext(), deliveries);
     }
     return deliveries;
   }
 
-  /** Returns when buffered records may be taken, unless something changes before that. */
-  private long nextTakeNanos(int max) {
+  /** A batch has either retries or new records, so that a bad record fails only one new batch. */
+  private boolean mayJoin(Delivery first, Delivery next) {
+    return !first.lastAttempt && !next.lastAttempt && (polled || first.isRetry == next.isRetry);
+  }
+
+  @Override
+  public long nextTakeNanos(int max) {
     if (buffered.isEmpty() || Isolation.pauses(running)) {
       return Ticks.NEVER;
     }
-    boolean full = buffered.size() >= max || buffered.bytes() >= MAX_BUFFERED_BYTES;
-    if (!fillsBatches || full || slowdown.isActive() || runsAlone(buffered.peek())) {
-      return slowdown.nextStartNanos();
-    }
     Delivery first = buffered.peek();
+    boolean full =
+        buffered.size() >= max || buffered.size() + taken.size() >= prefetch || isAtByteLimit();
+    if (batchSize == 1 || full || first.isRetry) {
+      return 0;
+    }
     // The backlog of a few ordered keys never fills a batch, so its time in the queue counts too.
     long ageMillis = System.currentTimeMillis() - first.record.timestampMillis();
-    return settings.getOrdered() && ageMillis >= config.batchWait().toMillis()
+    return ordered && ageMillis >= config.batchWait().toMillis()
         ? 0
         : first.sinceNanos + config.batchWait().toNanos();
-  }
-
-  /** A batch handler gets every retry alone, so that a bad record fails only one batch. */
-  private boolean runsAlone(Delivery delivery) {
-    return delivery.lastAttempt || (fillsBatches && delivery.count > 1);
   }
 
   private void handOver(Delivery delivery, List<Delivery> deliveries) {
     long now = Ticks.now();
     if (now < delivery.expiresNanos) {
       delivery.sinceNanos = now;
-      delivery.deadlineNanos = now + Math.max(leaseNanos, maxExtensionNanos);
-      counters.retriedInPlace += delivery.count > 1 ? 1 : 0;
+      delivery.deadlineNanos = polled ? now + leaseNanos : Ticks.NEVER;
       taken.add(delivery);
+      takenBytes += delivery.bytes();
       running.add(1);
       deliveries.add(delivery);
     } else {
@@ -390,8 +419,7 @@ final class QueueSession {
     if (closing) {
       return;
     }
-    logStall();
-    boolean busy = (awaited == 0 && unmet == 0) || slowdown.isActive() || Isolation.pauses(running);
+    boolean busy = demand == 0 || engine.breaker.isOpen() || Isolation.pauses(running);
     readAhead.intervalEnded(busy);
     if (busy && buffered.size() > readAhead.limit()) {
       // Keeping the most urgent records instead would take every turn of a low priority away again.
@@ -403,34 +431,14 @@ final class QueueSession {
           .forEach(this::releaseUntaken);
     }
     if (isolation != null || !buffered.isEmpty()) {
-      available.signalAll(); // Another consumer of this client may have stopped being in the way.
+      onAvailable.run(); // Another consumer of this client may have stopped being in the way.
     }
     context.schedule(() -> lock.run(this::checkPace), ReadAhead.INTERVAL_NANOS);
   }
 
-  /** Stops leasing. A request in flight may still lease records, which {@link #add} rejects. */
-  void pause() {
-    lock.run(
-        () -> {
-          paused = true;
-          untaken().forEach(this::releaseUntaken);
-        });
-  }
-
-  void resume() {
-    lock.run(
-        () -> {
-          paused = false;
-          receiveSoon();
-        });
-  }
-
-  void wakeup() {
-    lock.run(
-        () -> {
-          woken = true;
-          available.signal();
-        });
+  /** Gives back the records that the application has not seen. Requires the lock. */
+  void releaseUntaken() {
+    untaken().forEach(this::releaseUntaken);
   }
 
   // Suspects
@@ -442,7 +450,6 @@ final class QueueSession {
       enqueue(suspect, Settler.releaseAfter(SUSPECT_POSTPONE_MILLIS));
     } else {
       waiting.forEach(this::releaseUntaken);
-      available.signal();
     }
   }
 
@@ -467,7 +474,7 @@ final class QueueSession {
     if (isolation == null) {
       return;
     }
-    available.signal();
+    onAvailable.run();
     Item item = items.get(0); // A suspect has a lease of its own, and so a settlement of its own.
     if (item.delivery() != isolation.suspect) {
       return;
@@ -478,7 +485,7 @@ final class QueueSession {
       if (error == null) {
         isolation.stage = Stage.READY;
       } else {
-        settleByDefault(isolation.suspect, Settler.RELEASE);
+        release(List.of(isolation.suspect));
       }
     }
   }
@@ -495,7 +502,7 @@ final class QueueSession {
     } else if (isolation.stage == Stage.DRAINING && now - suspect.sinceNanos > drainNanos) {
       noIsolationUntilNanos = now + drainNanos;
       drainNanos *= 2;
-      settleByDefault(suspect, Settler.RELEASE);
+      release(List.of(suspect));
     }
   }
 
@@ -522,64 +529,78 @@ final class QueueSession {
           if (delivery.settled) {
             throw new IllegalStateException(delivery + " is already settled");
           }
+          // An application that chooses the delays of its retries sets its own pace.
+          if (action.getAction() == SettleAction.SETTLE_RETRY && !action.hasMillis()) {
+            engine.budget.failed(delivery, Ticks.now());
+            noteFailure(delivery, "retry() was called");
+          }
           return enqueue(delivery, action);
         });
   }
 
-  /**
-   * Moves the attempt's deadline to {@code millis} from now. A handler keeps its maxLeaseExtension
-   * if that ends later.
-   */
+  /** Extends a lease, and moves a polling application's deadline to {@code millis} from now. */
   CompletableFuture<Void> extend(Delivery delivery, long millis) {
     return lock.get(
         () -> {
-          delivery.deadlineNanos =
-              Math.max(
-                  Ticks.now() + TimeUnit.MILLISECONDS.toNanos(millis),
-                  delivery.sinceNanos + maxExtensionNanos);
+          if (polled) {
+            delivery.deadlineNanos = Ticks.now() + TimeUnit.MILLISECONDS.toNanos(millis);
+          }
           return settle(
               delivery,
               Settler.extension(Math.max(millis, TimeUnit.NANOSECONDS.toMillis(leaseNanos))));
         });
   }
 
-  /** Returns the records that are unsettled and still leased. */
-  List<Delivery> stillHeld(List<Delivery> deliveries) {
-    long now = Ticks.now();
-    return lock.get(
-        () ->
-            deliveries.stream().filter(each -> !each.settled && now < each.expiresNanos).toList());
+  /** Another consumer may have done a job whose lease has ended, and the next with its key too. */
+  @Override
+  public boolean mayRun(Delivery delivery) {
+    return !closing && (delivery.settled || Ticks.now() < delivery.expiresNanos);
   }
 
+  @Override
+  public int maxAttempts() {
+    return maxAttempts;
+  }
+
+  @Override
+  public void succeeded(List<Delivery> deliveries) {
+    settleByDefault(deliveries, Settler.ACK);
+  }
+
+  @Override
+  public void retry(List<Delivery> deliveries, Failure failure) {
+    noteFailure(deliveries.get(0), failure.reason());
+    settleByDefault(deliveries, Settler.failure(SettleAction.SETTLE_RETRY, failure.reason(), ""));
+  }
+
+  @Override
+  public void defer(List<Delivery> deliveries, Failure failure, long delayNanos) {
+    noteFailure(deliveries.get(0), failure.reason());
+    settleByDefault(deliveries, Settler.releaseAfter(TimeUnit.NANOSECONDS.toMillis(delayNanos)));
+  }
+
+  /** The leader has the last word on the attempts, because it does not count those of a crash. */
+  @Override
+  public void giveUp(Delivery delivery, Failure failure) {
+    log.warn(Engine.describe(delivery, delivery.count), failure.cause());
+    boolean permanent = failure.kind() == FailureKind.PERMANENT;
+    var action = permanent ? SettleAction.SETTLE_REJECT : SettleAction.SETTLE_RETRY;
+    String stack = FailureHeaders.stackOf(failure.cause());
+    settleByDefault(List.of(delivery), Settler.failure(action, failure.reason(), stack));
+  }
+
+  @Override
+  public void release(List<Delivery> deliveries) {
+    settleByDefault(deliveries, Settler.RELEASE);
+  }
+
+  /** Settles the records that the application has not settled. Requires the lock. */
   void settleByDefault(List<Delivery> deliveries, Settlement action) {
-    lock.run(() -> deliveries.forEach(delivery -> settleByDefault(delivery, action)));
-  }
-
-  /** Settles a record unless the application has done so. */
-  void settleByDefault(Delivery delivery, Settlement action) {
-    lock.run(
-        () -> {
-          if (!delivery.settled && !closed) {
-            enqueue(delivery, action);
-          }
-        });
-  }
-
-  /** Settles a record whose serde or handler has thrown. */
-  void settleFailed(Delivery delivery, Failure failure) {
-    FailureKind kind = failure.kind();
-    Throwable cause = failure.cause();
-    if (kind == FailureKind.POSTPONED) {
-      String reason = failure.reason();
-      lock.run(() -> slowdown.postponed(delivery.toString(), reason, Ticks.now()));
-      settleByDefault(delivery, Settler.releaseAfter(POSTPONE_MILLIS));
-      return;
+    for (Delivery delivery : deliveries) {
+      if (!delivery.settled && !closed) {
+        enqueue(delivery, action);
+      }
     }
-    warn("failed to process " + delivery + " (attempt " + delivery.count + ")", cause);
-    var action =
-        kind == FailureKind.PERMANENT ? SettleAction.SETTLE_REJECT : SettleAction.SETTLE_RETRY;
-    settleByDefault(
-        delivery, Settler.failure(action, failure.reason(), FailureHeaders.stackOf(cause)));
   }
 
   private CompletableFuture<Void> enqueue(Delivery delivery, Settlement action) {
@@ -587,8 +608,7 @@ final class QueueSession {
       delivery.extending = true;
     } else {
       delivery.settled = true;
-      if (taken.remove(delivery)) {
-        running.add(-1);
+      if (removeTaken(delivery)) {
         countOutcome(delivery, action);
         readAhead.jobFinished(Ticks.now() - delivery.sinceNanos);
       }
@@ -603,19 +623,31 @@ final class QueueSession {
     return item.result();
   }
 
+  private boolean removeTaken(Delivery delivery) {
+    boolean removed = taken.remove(delivery);
+    if (removed) {
+      takenBytes -= delivery.bytes();
+      running.add(-1);
+    }
+    if (removed && polled) {
+      engine.budget.callEnded(delivery);
+    }
+    return removed;
+  }
+
   private void countOutcome(Delivery delivery, Settlement action) {
+    boolean acked = action.getAction() == SettleAction.SETTLE_ACK;
     boolean rejected = action.getAction() == SettleAction.SETTLE_REJECT;
-    if (action.getAction() == SettleAction.SETTLE_ACK) {
-      counters.handled++;
-      slowdown.succeeded(1);
-    } else if (rejected || action.getAction() == SettleAction.SETTLE_RETRY) {
-      boolean dead = rejected || delivery.lastAttempt || settings.getMaxAttempts() == 1;
-      counters.failed++;
-      counters.deadLetters += dead ? 1 : 0;
-      if (!action.hasMillis()) { // An application that chooses the delays sets its own pace.
-        String reason = action.getReason().isEmpty() ? "retry() was called" : action.getReason();
-        slowdown.failed(delivery.count == 1, !dead, reason, Ticks.now());
-      }
+    boolean retried = action.getAction() == SettleAction.SETTLE_RETRY;
+    boolean dead = rejected || (retried && (delivery.lastAttempt || maxAttempts == 1));
+    counters.handled += acked ? 1 : 0;
+    counters.deadLetters += dead ? 1 : 0;
+    counters.failed += rejected || retried ? 1 : 0;
+    if (acked || dead) {
+      failing.remove(delivery.record.partition());
+    }
+    if (acked && polled) {
+      engine.budget.succeeded(!delivery.failedAlone);
     }
   }
 
@@ -638,7 +670,7 @@ final class QueueSession {
         long expiresNanos = sentNanos + TimeUnit.MILLISECONDS.toNanos(action.getMillis());
         lock.run(() -> items.forEach(item -> onExtended(item.delivery(), expiresNanos, error)));
       } else if (error != null) {
-        warn("failed to settle " + items.get(0).delivery() + ": " + error.getMessage(), null);
+        log.warn("failed to settle " + items.get(0).delivery() + ": " + error.getMessage(), null);
       }
       lock.run(() -> updateIsolation(items, error));
       context.callbacks().execute(() -> complete(items, error));
@@ -672,9 +704,7 @@ final class QueueSession {
       return;
     }
     long now = Ticks.now();
-    int before = taken.size();
-    taken.removeIf(delivery -> delivery.hasExpired(now));
-    running.add(taken.size() - before);
+    taken.stream().filter(each -> each.hasExpired(now)).toList().forEach(this::removeTaken);
     taken.stream().filter(each -> now >= each.deadlineNanos).toList().forEach(this::timeOut);
     if (isolation != null) {
       checkIsolation(now);
@@ -685,14 +715,10 @@ final class QueueSession {
             .filter(each -> !each.extending && each.expiresNanos - now < leaseNanos * 2 / 3)
             .toList();
     for (Delivery delivery : due) {
-      boolean wanted =
-          taken.contains(delivery)
-              || now - delivery.sinceNanos
-                  < maxExtensionNanos + (fillsBatches ? config.batchWait().toNanos() : 0);
-      if (wanted && now < delivery.expiresNanos) {
+      if ((!polled || taken.contains(delivery)) && now < delivery.expiresNanos) {
         enqueue(delivery, extension);
       } else if (!taken.contains(delivery)) {
-        unmet = 0;
+        demand = polled ? 0 : demand; // The application has stopped polling.
         readAhead.reset();
         releaseUntaken(delivery);
       }
@@ -704,7 +730,9 @@ final class QueueSession {
 
   private void timeOut(Delivery delivery) {
     String reason = "the lease expired before the record was settled";
-    warn("failed to process %s (attempt %d): %s".formatted(delivery, delivery.count, reason), null);
+    log.warn(Engine.describe(delivery, delivery.count) + ": " + reason, null);
+    engine.budget.failed(delivery, Ticks.now());
+    noteFailure(delivery, reason);
     delivery.timedOut = true;
     enqueue(delivery, Settler.failure(SettleAction.SETTLE_RETRY, reason, ""));
   }
@@ -735,34 +763,47 @@ final class QueueSession {
     enqueue(delivery, Settler.RELEASE);
   }
 
-  // Errors and shutdown
+  // Status
 
-  void warn(String message, @Nullable Throwable cause) {
-    log.warn(message, cause);
+  private void noteFailure(Delivery delivery, String reason) {
+    long now = Ticks.now();
+    Failing earlier = failing.get(delivery.record.partition());
+    long sinceNanos = earlier == null ? now : earlier.work.sinceNanos();
+    failing.put(
+        delivery.record.partition(), new Failing(delivery.unfinished(sinceNanos, reason), now));
   }
 
-  boolean isAtFullSpeed() {
-    return lock.get(() -> !closing && !paused && !slowdown.isActive());
+  /**
+   * Another consumer may have finished a record that has failed here. So the failures of a
+   * partition count only up to the latest one, and are forgotten when they stop.
+   */
+  @Override
+  public Stream<Unfinished> unfinished() {
+    long now = Ticks.now();
+    failing.values().removeIf(each -> now - each.lastNanos > FAILURE_MEMORY_NANOS);
+    return Stream.concat(
+        failing.values().stream()
+            .filter(each -> each.lastNanos - each.work.sinceNanos() >= FAILURE_MEMORY_NANOS / 4)
+            .map(Failing::work),
+        taken.stream().map(delivery -> delivery.unfinished(delivery.sinceNanos, null)));
+  }
+
+  private void checkStalls() {
+    if (!closing) {
+      monitor.check();
+      context.schedule(() -> lock.run(this::checkStalls), StallMonitor.CHECK_NANOS);
+    }
   }
 
   ConsumerStats stats() {
-    return lock.get(
-        () -> counters.snapshot(0, buffered.size() + taken.size(), maxUnsettled, slowdown.count()));
+    return lock.get(() -> counters.snapshot(0, buffered.size() + taken.size(), maxUnsettled));
   }
 
   Optional<String> problem() {
     return Optional.ofNullable(fatalError)
         .or(this::lastError)
         .map(MillraceException::getMessage)
-        .or(() -> lock.get(() -> slowdown.stall(Ticks.now())).map(Stall::reason));
-  }
-
-  private void logStall() {
-    Optional<Stall> stall = slowdown.stall(Ticks.now());
-    if (stall.isPresent() && !stallLogged) {
-      stallLog.warn(stall.get().reason(), null);
-    }
-    stallLogged = stall.isPresent();
+        .or(() -> lock.get(monitor::stalls).stream().findFirst().map(Stall::reason));
   }
 
   Optional<MillraceException> lastError() {
@@ -773,8 +814,10 @@ final class QueueSession {
                 : receiver.lastError());
   }
 
-  /** Stops delivery permanently and reports the cause. */
-  void fail(Throwable cause) {
+  // Errors and shutdown
+
+  @Override
+  public void fail(Throwable cause) {
     if (closing && cause instanceof MillraceException) {
       return;
     }
@@ -792,9 +835,16 @@ final class QueueSession {
         error.getCause());
     context.callbacks().execute(() -> config.errorListener().onError(error));
     context.reportError(error);
+    failed.complete(null);
   }
 
-  void checkNotFailed() {
+  @Override
+  public CompletionStage<Void> whenStopped() {
+    return failed;
+  }
+
+  @Override
+  public void checkNotFailed() {
     if (fatalError != null) {
       throw fatalError;
     }
@@ -814,16 +864,16 @@ final class QueueSession {
     return closing;
   }
 
-  /** Stops receiving and releases the records that the application has not taken. */
-  void beginClose() {
+  @Override
+  public void beginClose() {
     lock.run(
         () -> {
           if (!closing && receiver != null) {
             context.connections().execute(receiver::cancel);
           }
           closing = true;
-          untaken().forEach(this::releaseUntaken);
-          available.signalAll();
+          releaseUntaken();
+          onAvailable.run();
         });
   }
 
@@ -833,7 +883,8 @@ final class QueueSession {
    * <p>One of these records may be the reason for the close: its job threw out of a polling loop,
    * or called {@code System.exit}. A plain release would let it stop consumers forever.
    */
-  void abandonTaken() {
+  @Override
+  public void drain(long timeoutMillis) {
     lock.run(
         () -> {
           if (closed) {
@@ -849,8 +900,9 @@ final class QueueSession {
   }
 
   /** Gives up the remaining records, and waits until the leaders have confirmed all settlements. */
-  void finishClose(long timeoutMillis) {
-    abandonTaken();
+  @Override
+  public void finishClose(long timeoutMillis) {
+    drain(timeoutMillis);
     long requested = Ticks.now() + TimeUnit.MILLISECONDS.toNanos(timeoutMillis);
     lock.run(
         () -> {

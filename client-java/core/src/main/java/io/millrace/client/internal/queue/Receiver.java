@@ -256,6 +256,8 @@ final class Receiver {
       awaitLeader(source);
       return false;
     }
+    QueueSession.RetryLimit retries = session.retryLimit();
+    int waitMillis = (int) Math.min(WAIT_MILLIS, retries.millis());
     QueueReceiveRequest request =
         QueueReceiveRequest.newBuilder()
             .setContext(metadata.context(TIMEOUT_MILLIS))
@@ -266,8 +268,9 @@ final class Receiver {
             .setLease(UUID.randomUUID().getLeastSignificantBits())
             .setMaxRecords(records)
             .setMinPriority(minPriority)
+            .setMaxRedeliveries(retries.records())
             // After an error, a prompt response shows that the leader is back.
-            .setMaxWaitMillis(longPoll && source.error == null ? WAIT_MILLIS : 0)
+            .setMaxWaitMillis(longPoll && source.error == null ? waitMillis : 0)
             .build();
     Poll poll = new Poll(source, request, competing);
     if (records == 0) {
@@ -355,13 +358,12 @@ final class Receiver {
         if (response.getAcquiredCount() > 0) {
           List<Delivery> deliveries = decode(response, payload);
           turns.delivered(request.getMinPriority(), deliveries.size(), competing);
-          if (stopped
-              || !session.add(deliveries, response.getLeaseMillis(), response.getSuspect())) {
+          if (stopped || !session.add(deliveries, response)) {
             settler.cancel(request);
           }
         }
       } catch (InvalidBatchException e) {
-        session.warn("cannot decode a batch; its records return when their lease expires", e);
+        session.log.warn("cannot decode a batch; its records return when their lease expires", e);
       } catch (MillraceException missingCodec) {
         settler.cancel(request);
         stop(missingCodec);
@@ -371,9 +373,9 @@ final class Receiver {
 
     private List<Delivery> decode(QueueReceiveResponse response, ByteBuf payload)
         throws InvalidBatchException {
-      var counts = new TreeMap<Long, Integer>();
+      var ranges = new TreeMap<Long, AcquiredRange>();
       for (AcquiredRange acquired : response.getAcquiredList()) {
-        counts.put(acquired.getRange().getFirst(), acquired.getDeliveryCount());
+        ranges.put(acquired.getRange().getFirst(), acquired);
       }
       List<Delivery> deliveries = new ArrayList<>();
       for (ByteBuffer batch : BatchReader.split(payload.nioBuffer())) {
@@ -387,12 +389,11 @@ final class Receiver {
                   view.key(),
                   view.value(),
                   view.headers());
-          int count = counts.floorEntry(view.offset()).getValue();
           deliveries.add(
               new Delivery(
                   record,
                   request.getLease(),
-                  count,
+                  ranges.floorEntry(view.offset()).getValue(),
                   response.getPriority(),
                   response.getLastAttempt()));
         }

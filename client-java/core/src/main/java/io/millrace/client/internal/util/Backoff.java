@@ -2,6 +2,7 @@ package io.millrace.client.internal.util;
 
 import java.util.concurrent.ThreadLocalRandom;
 import java.util.concurrent.TimeUnit;
+import java.util.random.RandomGenerator;
 
 /** Exponential backoff with 20% jitter, so that clients do not retry in lockstep. */
 public record Backoff(long initialMillis, long maxMillis) {
@@ -11,8 +12,13 @@ public record Backoff(long initialMillis, long maxMillis) {
 
   /** Returns the delay before a retry. The first retry is number 0. */
   public long nanos(int attempt) {
+    return nanos(attempt, ThreadLocalRandom.current());
+  }
+
+  /** Like {@link #nanos(int)}, with a given source of jitter. */
+  public long nanos(int attempt, RandomGenerator random) {
     long millis = Math.min(maxMillis, initialMillis << Math.min(attempt, MAX_SHIFT));
-    double factor = 1 - JITTER + 2 * JITTER * ThreadLocalRandom.current().nextDouble();
+    double factor = 1 - JITTER + 2 * JITTER * random.nextDouble();
     return (long) (TimeUnit.MILLISECONDS.toNanos(millis) * factor);
   }
 }

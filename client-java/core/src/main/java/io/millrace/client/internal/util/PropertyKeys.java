@@ -38,7 +38,7 @@ final class PropertyKeys {
       release.timeout.ms handler.timeout.ms failure.max.attempts failure.final.action
       prefetch.records prefetch.records.per.partition prefetch.bytes max.poll.records
       fetch.min.bytes fetch.max.bytes fetch.max.wait.ms max.decompressed.bytes
-      queue max.lease.extension.ms enable.auto.commit isolation.level
+      queue max.poll.interval.ms enable.auto.commit isolation.level
       partition.assignment.strategy
       failure.backoff.ms failure.backoff.max.ms wait.for.queue
       handler.batch.size handler.batch.wait.ms

@@ -16,7 +16,7 @@ public final class RateLimitedLog {
   private static final long WINDOW_NANOS = TimeUnit.SECONDS.toNanos(10);
 
   private final Logger log;
-  private final String group;
+  private final String owner;
   private final Executor writer;
 
   @GuardedBy("this")
@@ -29,32 +29,36 @@ public final class RateLimitedLog {
   private long suppressed;
 
   /**
+   * @param owner begins each message, such as {@code "Group billing"}
    * @param writer writes the messages, for example after a lock is released
    */
-  public RateLimitedLog(Logger log, String group, Executor writer) {
+  public RateLimitedLog(Logger log, String owner, Executor writer) {
     this.log = log;
-    this.group = group;
+    this.owner = owner;
     this.writer = writer;
   }
 
-  /** Logs the message, and the stack trace if there is a cause. */
-  public synchronized void warn(String message, @Nullable Throwable cause) {
+  /**
+   * Logs the message, and the stack trace if there is a cause. Returns false if it is suppressed.
+   */
+  public synchronized boolean warn(String message, @Nullable Throwable cause) {
     if (Ticks.now() >= windowEndNanos) {
       windowEndNanos = Ticks.now() + WINDOW_NANOS;
       logged = 0;
     }
     if (logged == MAX_PER_WINDOW) {
       suppressed++;
-      return;
+      return false;
     }
     String suffix = suppressed == 0 ? "" : " (" + suppressed + " similar messages suppressed)";
     logged++;
     suppressed = 0;
     writer.execute(() -> write(message + suffix, cause));
+    return true;
   }
 
   private void write(String message, @Nullable Throwable cause) {
-    String text = "Group " + group + ": " + message;
+    String text = owner + ": " + message;
     try {
       log.warn(text, cause);
     } catch (RuntimeException e) {

@@ -11,6 +11,11 @@ import java.time.Duration;
  */
 public interface StagedClose {
 
+  /** Returns whether the caller is one of this consumer's handlers, for which a close waits. */
+  default boolean isInHandler() {
+    return false;
+  }
+
   /** Stops taking records. Does not block. */
   void beginClose();
 

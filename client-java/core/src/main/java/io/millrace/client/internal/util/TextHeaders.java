@@ -3,6 +3,7 @@ package io.millrace.client.internal.util;
 import static java.nio.charset.StandardCharsets.UTF_8;
 
 import io.millrace.common.Header;
+import io.millrace.common.QueueHeaders;
 import java.util.List;
 import java.util.function.Predicate;
 import org.jspecify.annotations.Nullable;
@@ -11,6 +12,17 @@ import org.jspecify.annotations.Nullable;
 public final class TextHeaders {
 
   private TextHeaders() {}
+
+  /** Returns the headers without those that have steered a delivery. */
+  public static List<Header> forwardable(List<Header> headers) {
+    return any(headers, TextHeaders::steers)
+        ? headers.stream().filter(header -> !steers(header)).toList()
+        : headers;
+  }
+
+  private static boolean steers(Header header) {
+    return QueueHeaders.STEERING.contains(header.key());
+  }
 
   /** Adds a header, unless the value is null. */
   public static void add(List<Header> headers, String name, @Nullable Object value) {

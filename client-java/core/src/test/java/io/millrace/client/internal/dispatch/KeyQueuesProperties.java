@@ -27,6 +27,7 @@ class KeyQueuesProperties {
     Map<Integer, Integer> added = new HashMap<>();
     Map<Integer, List<Integer>> handled = new HashMap<>();
     List<KeyQueue<Item>> running = new ArrayList<>();
+    Map<Integer, KeyQueue<Item>> queueOf = new HashMap<>();
     long now = 0;
     int steps = 400;
     for (int step = 0; ; step++) {
@@ -38,10 +39,11 @@ class KeyQueuesProperties {
       switch (random.nextInt(drain ? 4 : 6)) {
         case 0, 1 -> {
           if (running.size() < workers) {
-            queues.resumeDue(now, Integer.MAX_VALUE);
-            KeyQueue<Item> queue = queues.take();
-            if (queue != null) {
-              Item item = queue.first();
+            List<Item> batch =
+                queues.takeBatch(1, queues.hasReady(), queues.nextDueNanos() <= now, now);
+            if (!batch.isEmpty()) {
+              Item item = batch.get(0);
+              KeyQueue<Item> queue = queueOf.get(item.key());
               assertThat(running.stream().map(l -> l.first().key())).doesNotContain(item.key());
               running.add(queue);
             } else if (!drain) {
@@ -68,7 +70,7 @@ class KeyQueuesProperties {
           int k = random.nextInt(keys);
           boolean stale = random.nextInt(6) == 0;
           int number = stale ? -1 : added.merge(k, 1, Integer::sum);
-          queues.add(key(k), new Item(k, number, stale));
+          queueOf.put(k, queues.add(key(k), new Item(k, number, stale)));
         }
         default -> queues.remove(Item::stale);
       }

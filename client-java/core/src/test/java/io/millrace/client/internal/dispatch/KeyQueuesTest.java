@@ -5,7 +5,10 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import io.millrace.client.internal.dispatch.KeyQueues.KeyQueue;
 import io.millrace.client.internal.util.Ticks;
+import java.util.HashMap;
 import java.util.HashSet;
+import java.util.List;
+import java.util.Map;
 import java.util.Set;
 import org.junit.jupiter.api.Test;
 
@@ -13,13 +16,23 @@ class KeyQueuesTest {
 
   private final KeyQueues<String> queues = new KeyQueues<>(new FairQueue<>(), item -> "partition");
 
+  private final Map<String, KeyQueue<String>> queueOf = new HashMap<>();
+
   private static OrderingKey key(String key) {
     return new OrderingKey("t", key.getBytes(UTF_8));
   }
 
+  private void add(OrderingKey key, String item) {
+    queueOf.put(item, queues.add(key, item));
+  }
+
+  private KeyQueue<String> take(long now) {
+    List<String> batch = queues.takeBatch(1, queues.hasReady(), queues.nextDueNanos() <= now, now);
+    return batch.isEmpty() ? null : queueOf.get(batch.get(0));
+  }
+
   private String takeAndFinish(long now) {
-    queues.resumeDue(now, 1);
-    KeyQueue<String> queue = queues.take();
+    KeyQueue<String> queue = take(now);
     if (queue == null) {
       return null;
     }
@@ -30,18 +43,18 @@ class KeyQueuesTest {
 
   @Test
   void runsOneRecordPerKeyAtATime() {
-    queues.add(key("a"), "a1");
-    queues.add(key("a"), "a2");
-    queues.add(key("b"), "b1");
+    add(key("a"), "a1");
+    add(key("a"), "a2");
+    add(key("b"), "b1");
 
-    KeyQueue<String> a = queues.take();
+    KeyQueue<String> a = take(0);
     assertThat(a.first()).isEqualTo("a1");
-    KeyQueue<String> b = queues.take();
+    KeyQueue<String> b = take(0);
     assertThat(b.first()).isEqualTo("b1");
-    assertThat(queues.take()).isNull();
+    assertThat(take(0)).isNull();
 
     queues.done(a);
-    KeyQueue<String> again = queues.take();
+    KeyQueue<String> again = take(0);
     assertThat(again.first()).isEqualTo("a2");
     queues.done(again);
     queues.done(b);
@@ -50,10 +63,10 @@ class KeyQueuesTest {
 
   @Test
   void longQueueDoesNotStarveOtherKeys() {
-    queues.add(key("a"), "a1");
-    queues.add(key("a"), "a2");
-    queues.add(key("a"), "a3");
-    queues.add(key("b"), "b1");
+    add(key("a"), "a1");
+    add(key("a"), "a2");
+    add(key("a"), "a3");
+    add(key("b"), "b1");
     assertThat(takeAndFinish(0)).isEqualTo("a1");
     assertThat(takeAndFinish(0)).isEqualTo("b1");
     assertThat(takeAndFinish(0)).isEqualTo("a2");
@@ -61,10 +74,10 @@ class KeyQueuesTest {
 
   @Test
   void retryBlocksOnlyItsKey() {
-    queues.add(key("a"), "a1");
-    queues.add(key("a"), "a2");
-    queues.retryAt(queues.take(), 50);
-    queues.add(key("b"), "b1");
+    add(key("a"), "a1");
+    add(key("a"), "a2");
+    queues.retryAt(take(0), 50);
+    add(key("b"), "b1");
     assertThat(queues.nextDueNanos()).isEqualTo(50);
     assertThat(takeAndFinish(49)).isEqualTo("b1");
     assertThat(takeAndFinish(49)).isNull();
@@ -75,12 +88,12 @@ class KeyQueuesTest {
 
   @Test
   void runningItemIsNeitherRemovedNorOvertaken() {
-    queues.add(key("a"), "old1");
-    queues.add(key("a"), "old2");
-    KeyQueue<String> running = queues.take();
+    add(key("a"), "old1");
+    add(key("a"), "old2");
+    KeyQueue<String> running = take(0);
     assertThat(queues.remove(item -> item.startsWith("old"))).containsExactly("old2");
-    queues.add(key("a"), "new1");
-    assertThat(queues.take()).isNull();
+    add(key("a"), "new1");
+    assertThat(take(0)).isNull();
     queues.done(running);
     assertThat(takeAndFinish(0)).isEqualTo("new1");
     assertThat(queues.isEmpty()).isTrue();
@@ -88,9 +101,9 @@ class KeyQueuesTest {
 
   @Test
   void removingTheHeadCancelsItsBackoff() {
-    queues.add(key("a"), "old");
-    queues.retryAt(queues.take(), 1_000);
-    queues.add(key("a"), "new");
+    add(key("a"), "old");
+    queues.retryAt(take(0), 1_000);
+    add(key("a"), "new");
     assertThat(queues.remove("old"::equals)).containsExactly("old");
     assertThat(takeAndFinish(0)).isEqualTo("new");
     assertThat(queues.nextDueNanos()).isEqualTo(Ticks.NEVER);
@@ -98,9 +111,9 @@ class KeyQueuesTest {
 
   @Test
   void putBackKeepsTheQueueFirst() {
-    queues.add(key("a"), "a1");
-    queues.add(key("b"), "b1");
-    queues.putBack(queues.take());
+    add(key("a"), "a1");
+    add(key("b"), "b1");
+    queues.putBack(take(0));
     assertThat(takeAndFinish(0)).isEqualTo("a1");
   }
 

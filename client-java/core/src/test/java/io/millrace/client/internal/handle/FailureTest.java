@@ -6,7 +6,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import io.millrace.client.consumer.ConsumerRecord;
 import io.millrace.client.consumer.FailureKind;
 import io.millrace.client.errors.PermanentFailureException;
-import io.millrace.client.errors.RetryableFailureException;
+import io.millrace.client.errors.UnavailableException;
 import io.millrace.common.Header;
 import java.util.List;
 import org.junit.jupiter.api.Test;
@@ -20,8 +20,8 @@ class FailureTest {
   @Test
   void classifiesByTheExceptionOrItsCause() {
     assertThat(kind(new PermanentFailureException("x"))).isEqualTo(FailureKind.PERMANENT);
-    assertThat(kind(new RuntimeException(new RetryableFailureException("x"))))
-        .isEqualTo(FailureKind.RETRYABLE);
+    assertThat(kind(new RuntimeException(new UnavailableException("x"))))
+        .isEqualTo(FailureKind.UNAVAILABLE);
     assertThat(kind(new IllegalStateException())).isEqualTo(FailureKind.UNKNOWN);
   }
 

@@ -1,4 +1,4 @@
-package io.millrace.client.internal.group;
+package io.millrace.client.internal.handle;
 
 import io.millrace.client.consumer.ConsumerStats;
 
@@ -9,13 +9,13 @@ public final class Counters {
   public long retriedInPlace;
   public long deadLetters;
   public long dropped;
-
-  long lostBeforeClaim;
-  long staleResults;
-  long commits;
+  public long lostBeforeClaim;
+  public long staleResults;
+  public long commits;
+  public long outages;
 
   public ConsumerStats snapshot(
-      long lostWhileFetching, long unacknowledged, long maxUnacknowledged, long slowdowns) {
+      long lostWhileFetching, long unacknowledged, long maxUnacknowledged) {
     return new ConsumerStats(
         handled,
         failed,
@@ -27,6 +27,6 @@ public final class Counters {
         unacknowledged,
         maxUnacknowledged,
         commits,
-        slowdowns);
+        outages);
   }
 }

@@ -1,6 +1,5 @@
-package io.millrace.client.internal.group;
+package io.millrace.client.internal.util;
 
-import io.millrace.client.internal.util.Ticks;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.locks.Condition;
@@ -8,8 +7,8 @@ import java.util.concurrent.locks.ReentrantLock;
 import java.util.function.Supplier;
 
 /**
- * The reentrant lock that guards all state of one group member. Code that holds it must not block
- * or call the application, and uses {@link #defer} for anything that might.
+ * The reentrant lock that guards all state of one consumer. Code that holds it must not block or
+ * call the application, and uses {@link #defer} for anything that might.
  */
 public final class SessionLock {
 
@@ -34,9 +33,13 @@ public final class SessionLock {
     }
   }
 
-  /** Runs an action on this thread after it releases the lock. The caller must hold the lock. */
+  /** Runs an action on this thread as soon as that does not hold the lock. */
   public void defer(Runnable action) {
-    deferred.add(action);
+    if (lock.isHeldByCurrentThread()) {
+      deferred.add(action);
+    } else {
+      action.run();
+    }
   }
 
   public Condition newCondition() {

@@ -1,6 +1,8 @@
-package io.millrace.client.internal.util;
+package io.millrace.client.internal.handle;
 
 import com.google.errorprone.annotations.concurrent.GuardedBy;
+import io.millrace.client.internal.util.Backoff;
+import io.millrace.client.internal.util.Futures;
 import java.util.Objects;
 import java.util.concurrent.Callable;
 import java.util.concurrent.CancellationException;
@@ -14,8 +16,8 @@ import java.util.function.BiConsumer;
 import org.jspecify.annotations.Nullable;
 
 /**
- * One attempt of a group or queue handler at a record or a batch. It lasts until the stage that the
- * handler returned has completed. A blocking handler is one that returns {@link #DONE}.
+ * One call of a handler with a record or a batch. It lasts until the stage that the handler
+ * returned has completed. A blocking handler is one that returns {@link #DONE}.
  *
  * <pre>
  * state       where the call is          what cancel does
@@ -126,19 +128,15 @@ public final class HandlerCall {
     return thread == Thread.currentThread();
   }
 
-  /**
-   * Asks the call to end. This may run the application's callbacks, so hold no lock.
-   *
-   * @param interrupt false if the caller has interrupted the handler's thread itself
-   */
-  public void cancel(boolean interrupt) {
+  /** Asks the call to end. This may run the application's callbacks, so hold no lock. */
+  public void cancel() {
     boolean waiting;
     CompletableFuture<?> pending;
     synchronized (this) {
       cancelled = true;
       waiting = !started;
       pending = stage;
-      if (interrupt && thread != null) {
+      if (thread != null) {
         thread.interrupt();
       }
     }

@@ -1,0 +1,28 @@
+package io.millrace.client.internal.handle;
+
+import io.millrace.client.internal.util.SessionLock;
+import java.util.concurrent.CompletionStage;
+
+/** A consumer's membership in a group or its leases in a queue, as far as a close needs them. */
+public interface Session {
+
+  SessionLock lock();
+
+  /** Stops receiving, and gives back the records that have not started. Requires the lock. */
+  void beginClose();
+
+  /** Stores the last outcomes and gives up all other records. Called without the lock. */
+  void drain(long timeoutMillis);
+
+  /** Drains, and waits for the last requests. Called without the lock. */
+  void finishClose(long timeoutMillis);
+
+  /** Stops the consumer permanently and reports the cause. Requires the lock. */
+  void fail(Throwable cause);
+
+  /** Throws the cause of a failure, if there is one. Requires the lock. */
+  void checkNotFailed();
+
+  /** Completes after a failure, and possibly after a close. */
+  CompletionStage<Void> whenStopped();
+}
