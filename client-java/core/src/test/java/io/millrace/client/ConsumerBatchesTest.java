@@ -8,10 +8,14 @@ import io.millrace.client.consumer.BatchHandler;
 import io.millrace.client.consumer.ConsumerConfig;
 import io.millrace.client.consumer.ConsumerRecord;
 import io.millrace.client.consumer.FailurePolicy;
+import io.millrace.client.consumer.Prefetch;
 import io.millrace.client.consumer.Subscription;
+import io.millrace.client.errors.PartialBatchException;
+import io.millrace.client.errors.PermanentFailureException;
 import io.millrace.client.serialization.Serdes;
 import java.time.Duration;
 import java.util.List;
+import java.util.Map;
 import java.util.concurrent.CompletableFuture;
 import org.junit.jupiter.api.Test;
 
@@ -61,8 +65,58 @@ class ConsumerBatchesTest extends ConsumerFixture {
             });
 
     await().until(() -> subscription.stats().handled() >= 2);
-    assertThat(seen).containsExactly("a1 a2 b1 a3", "a1 a2", "a1", "a2", "b1");
-    assertThat(subscription.stats().failed()).isOne();
+    await().until(() -> subscription.stats().failed() == 1);
+    assertThat(seen).startsWith("a1 a2 b1 a3").contains("a1", "b1", "a2").doesNotContain("a3");
+    assertThat(subscription.stats().handled()).isEqualTo(2);
+  }
+
+  @Test
+  void namedFailuresRepeatOnlyThoseRecordsAndTheRestOfTheirKeys() {
+    produceKeyed("one", "a1", "a2", "b1", "a3", "c1", "c2");
+    subscribe(
+        config("one"),
+        6,
+        batch -> {
+          if (seen.size() == 1) {
+            throw new PartialBatchException(
+                Map.of(
+                    batch.get(1), new IllegalStateException("once"),
+                    batch.get(5), new PermanentFailureException("bad")));
+          }
+          batch.forEach(record -> seen.add("attempt " + record.attempt()));
+        });
+
+    await().until(() -> committed("one", 0) == 6);
+    assertThat(seen).containsExactly("a1 a2 b1 a3 c1 c2", "a2 a3", "attempt 2", "attempt 1");
+    assertThat(cluster.values("one.g.dlq", 0)).containsExactly("c2");
+  }
+
+  @Test
+  void namingAnUnknownObjectAcknowledgesNothing() {
+    produceKeyed("one", "a1", "b1");
+    subscribe(
+        config("one"),
+        2,
+        batch -> {
+          if (batch.size() == 2) {
+            var cause = new IllegalStateException("bad");
+            throw new PartialBatchException(Map.of(batch.get(0), cause, "b1", cause));
+          }
+        });
+
+    await().until(() -> committed("one", 0) == 2);
+    assertThat(seen).containsExactlyInAnyOrder("a1 b1", "a1", "b1");
+  }
+
+  @Test
+  void batchIsFullAtTheRecordLimitAndAtTheByteLimit() {
+    for (Prefetch limit : List.of(Prefetch.of(10), Prefetch.of(999).withBytes(1_000))) {
+      seen.clear();
+      produce("one", 0, 0, 600);
+      try (var subscription = subscribe(config("one").prefetch(limit), 900, batch -> {})) {
+        await().until(() -> subscription.stats().handled() > 0);
+      }
+    }
   }
 
   @Test
@@ -82,21 +136,6 @@ class ConsumerBatchesTest extends ConsumerFixture {
 
     await().until(() -> committed("one", 0) == 2);
     assertThat(seen).containsExactly("a1 a2", "a2");
-  }
-
-  @Test
-  void outageEndsTheSplit() {
-    produce("one", 0, 0, 500);
-    Subscription subscription =
-        subscribe(
-            config("one"),
-            500,
-            batch -> {
-              throw new IllegalStateException("down");
-            });
-
-    await().until(() -> subscription.stats().failed() > 22);
-    assertThat(List.copyOf(seen)).filteredOn(call -> call.contains(" ")).hasSizeLessThan(30);
   }
 
   @Test

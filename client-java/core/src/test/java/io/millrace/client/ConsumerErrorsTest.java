@@ -19,7 +19,6 @@ import io.millrace.common.TopicPartition;
 import io.millrace.protocol.frame.ApiKind;
 import java.time.Duration;
 import java.util.List;
-import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.atomic.AtomicBoolean;
@@ -114,23 +113,24 @@ class ConsumerErrorsTest extends ConsumerFixture {
   }
 
   @Test
-  void closeJoinsAnInterruptedHandler() throws Exception {
+  void closeWaitsForAnInterruptedHandler() throws Exception {
     produce("one", 0, 0, 1);
-    CompletableFuture<Thread> worker = new CompletableFuture<>();
+    var started = new CountDownLatch(1);
     Subscription consumer =
         client.subscribe(
             config("one").build(),
             record -> {
-              worker.complete(Thread.currentThread());
+              started.countDown();
               try {
                 new CountDownLatch(1).await();
               } finally {
-                await().until(() -> cluster.members("g").isEmpty());
+                produce("t", 0, 0, 1); // Cleaning up takes a while.
+                see(record);
               }
             });
-    Thread thread = worker.get();
+    started.await();
     consumer.close(Duration.ZERO);
-    assertThat(thread.isAlive()).isFalse();
+    assertThat(seen).hasSize(1);
   }
 
   @Test

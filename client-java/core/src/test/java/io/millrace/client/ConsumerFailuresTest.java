@@ -6,6 +6,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
 
 import io.millrace.client.consumer.AckMode;
+import io.millrace.client.consumer.ConsumerConfig;
 import io.millrace.client.consumer.ConsumerRecord;
 import io.millrace.client.consumer.FailureHeaders;
 import io.millrace.client.consumer.FailureKind;
@@ -27,6 +28,8 @@ import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Collections;
 import java.util.List;
+import java.util.Map;
+import java.util.Properties;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicInteger;
@@ -74,6 +77,32 @@ class ConsumerFailuresTest extends ConsumerFixture {
     assertThat(headers.reason()).contains("IllegalStateException: down");
     assertThat(headers.stack()).contains("ConsumerFailuresTest");
     assertThat(headers.firstFailureMillis()).isBetween(1L, headers.lastFailureMillis());
+  }
+
+  @Test
+  void deadLetterTopicHasOnePartitionUnlessItExists() {
+    cluster.createTopic("t.old.dlq", 6);
+    produce("t", 4, 0, 1);
+    for (String group : List.of("new", "old")) {
+      Subscription subscription =
+          client.subscribe(
+              ConsumerConfig.builder(group, "t").build(),
+              record -> {
+                throw new PermanentFailureException("bad");
+              });
+      await().until(() -> subscription.stats().deadLetters() == 1);
+    }
+    assertThat(client.admin().describeTopic("t.new.dlq").join().partitions()).hasSize(1);
+  }
+
+  @Test
+  void maxPollIntervalIsTheHandlerTimeoutAndARebalanceWaitsForIt() {
+    var properties = new Properties();
+    properties.putAll(Map.of("group.id", "g", "topics", "t", "max.poll.interval.ms", "300000"));
+    ConsumerConfig config = ConsumerConfig.from(properties);
+
+    assertThat(config.handlerTimeout()).hasMinutes(5);
+    assertThat(config.releaseTimeout()).hasMinutes(5);
   }
 
   @Test

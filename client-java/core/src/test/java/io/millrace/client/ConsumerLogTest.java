@@ -13,6 +13,7 @@ import io.millrace.client.consumer.ConsumerRecord;
 import io.millrace.client.consumer.FailureKind;
 import io.millrace.client.consumer.FailurePolicy;
 import io.millrace.client.consumer.Subscription;
+import io.millrace.client.errors.PermanentFailureException;
 import io.millrace.client.errors.UnknownTopicException;
 import io.millrace.client.internal.util.ManualClock;
 import io.millrace.client.serialization.Serde;
@@ -21,6 +22,7 @@ import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.CopyOnWriteArrayList;
+import java.util.concurrent.CountDownLatch;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
@@ -111,11 +113,24 @@ class ConsumerLogTest extends ConsumerFixture {
           throw new IllegalStateException("broken");
         });
     await().until(() -> committed("one", 0) == 15);
-    for (String event : List.of("retrying in", "to dead-letter topic one.g.dlq")) {
+    for (String event : List.of("will retry", "to dead-letter topic one.g.dlq")) {
       assertThat(logged(event))
           .hasSizeBetween(5, 10)
           .allMatch(log -> log.getThrowableProxy().getMessage().equals("broken"));
     }
+  }
+
+  @Test
+  void logsEveryDroppedRecord() {
+    produce("one", 0, 0, 50);
+    var policy = FailurePolicy.builder().finalAction(FailurePolicy.Action.DROP).build();
+    client.subscribe(
+        config("one").failurePolicy(policy).build(),
+        record -> {
+          throw new PermanentFailureException("broken");
+        });
+    await().until(() -> committed("one", 0) == 50);
+    await().until(() -> logged("dropping it").size() == 50);
   }
 
   @Test
@@ -152,8 +167,30 @@ class ConsumerLogTest extends ConsumerFixture {
 
     new ManualClock(cluster, client)
         .advanceUntil(
-            Duration.ofMillis(500), () -> !logged("none of 3 records has finished").isEmpty());
+            Duration.ofMillis(500), () -> !logged("offset 0 of one-0 is unfinished").isEmpty());
     await().until(() -> subscription.problem().orElse("").contains("a missing ack"));
+  }
+
+  @Test
+  void stallOfOnePartitionIsReportedWhileAnotherMakesProgress() {
+    produce("t", 3, 0, 1);
+    var config = config("t").workers(2).sessionTimeout(Duration.ofHours(1)).build();
+    Subscription subscription =
+        client.subscribe(config, record -> new CountDownLatch(record.partition()).await());
+
+    try (var producer = client.producer()) {
+      new ManualClock(cluster, client)
+          .advanceUntil(
+              Duration.ofMillis(500),
+              () -> {
+                long handled = subscription.stats().handled();
+                producer.send(Records.to("t", 0, "good"));
+                producer.flush();
+                await().until(() -> subscription.stats().handled() > handled);
+                return subscription.problem().isPresent();
+              });
+    }
+    assertThat(subscription.problem().orElseThrow()).contains("offset 0 of t-3 is unfinished");
   }
 
   @Test

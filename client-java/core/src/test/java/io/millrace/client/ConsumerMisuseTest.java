@@ -21,6 +21,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.EnumSource;
+import org.junit.jupiter.params.provider.ValueSource;
 
 /** Tests unusual application behavior that a consumer must survive. */
 class ConsumerMisuseTest extends ConsumerFixture {
@@ -101,17 +102,19 @@ class ConsumerMisuseTest extends ConsumerFixture {
     await().until(() -> committed("one", 0) == 3);
   }
 
-  @Test
-  void closeFromTheHandlerCommitsItsRecord() {
+  @ParameterizedTest
+  @ValueSource(booleans = {false, true})
+  void closeFromTheHandlerCommitsItsRecord(boolean closesClient) {
     produce("one", 0, 0, 3);
-    CompletableFuture<Subscription> consumer = new CompletableFuture<>();
-    consumer.complete(
+    CompletableFuture<java.util.function.Consumer<Duration>> close = new CompletableFuture<>();
+    Subscription subscription =
         client.subscribe(
             config("one").build(),
             record -> {
               see(record);
-              consumer.get().close(Duration.ofHours(1));
-            }));
+              close.get().accept(Duration.ofHours(1));
+            });
+    close.complete(closesClient ? client::close : subscription::close);
     await().until(() -> !seen.isEmpty()); // The group is also empty before the member joins.
     await().until(() -> !cluster.isHeld("g", "one", 0) && cluster.members("g").isEmpty());
     assertThat(seen).containsExactly("v0");

@@ -131,9 +131,9 @@ class ConsumerPoisonTest extends ConsumerFixture {
         .until(
             () -> {
               poll.run();
-              return member.problem().orElse("").contains("fill prefetch.bytes")
-                  && seen.size() > 1_900;
+              return seen.size() > 1_900;
             });
+    assertThat(member.health()).contains("wait for or behind a retry", "IOException: down");
     assertThat(member.stats().unacknowledged()).isLessThan(2_200);
 
     down.set(false);

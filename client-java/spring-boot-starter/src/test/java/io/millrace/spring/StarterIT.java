@@ -18,6 +18,7 @@ import io.millrace.client.admin.TopicSpec;
 import io.millrace.client.consumer.ConsumerRecord;
 import io.millrace.client.consumer.FailureKind;
 import io.millrace.client.errors.DeclarationConflictException;
+import io.millrace.client.errors.PartialBatchException;
 import io.millrace.client.errors.PermanentFailureException;
 import io.millrace.client.internal.util.ConfigProperties;
 import io.millrace.client.producer.Producer;
@@ -27,6 +28,8 @@ import io.millrace.client.serialization.Serde;
 import io.millrace.client.serialization.Serdes;
 import io.millrace.embedded.EmbeddedCluster;
 import io.millrace.embedded.EmbeddedMillrace;
+import java.lang.annotation.Retention;
+import java.lang.annotation.RetentionPolicy;
 import java.nio.file.Path;
 import java.util.List;
 import java.util.Properties;
@@ -194,6 +197,79 @@ class StarterIT {
     }
   }
 
+  /** Stands in for the annotations of Spring and Jakarta. */
+  @Retention(RetentionPolicy.RUNTIME)
+  @interface Transactional {}
+
+  static class Partial {
+    final List<String> plain = new CopyOnWriteArrayList<>();
+    final List<String> rolledBack = new CopyOnWriteArrayList<>();
+
+    @GroupListener(
+        group = "${topic}-plain",
+        topics = "${topic}",
+        batch = true,
+        batchSize = 2,
+        batchWaitMillis = 20_000)
+    void plain(List<String> values) {
+      failOnce(plain, values);
+    }
+
+    @Transactional
+    @GroupListener(
+        group = "${topic}-tx",
+        topics = "${topic}",
+        batch = true,
+        batchSize = 2,
+        batchWaitMillis = 20_000)
+    void transactional(List<String> values) {
+      failOnce(rolledBack, values);
+    }
+
+    private static void failOnce(List<String> seen, List<String> values) {
+      seen.addAll(values);
+      if (seen.size() == 2) {
+        throw new PartialBatchException(values.get(1), new IllegalStateException("once"));
+      }
+    }
+  }
+
+  @Test
+  void namedValueIsRepeatedAloneUnlessTheBatchIsRolledBack() {
+    try (var context = start(Declared.class, Partial.class)) {
+      send(context, "a");
+      send(context, "b");
+      Partial partial = context.getBean(Partial.class);
+      await().until(() -> partial.plain.size() >= 3 && partial.rolledBack.size() >= 3);
+      assertThat(partial.plain).containsExactly("a", "b", "b");
+      assertThat(partial.rolledBack).startsWith("a", "b", "a");
+    }
+  }
+
+  static class Closing {
+    final CompletableFuture<Boolean> interrupted = new CompletableFuture<>();
+    @Autowired ConfigurableApplicationContext context;
+
+    @QueueListener(queue = "${topic}-jobs")
+    void work(String job) {
+      context.close();
+      interrupted.complete(Thread.interrupted());
+    }
+  }
+
+  @Test
+  void listenerThatClosesTheContextIsAcknowledged() throws Exception {
+    var context = start(Declared.class, Closing.class);
+    Closing closing = context.getBean(Closing.class);
+    send(context, "last");
+
+    assertThat(closing.interrupted.get()).isFalse();
+    try (var client = MillraceClient.connect(servers)) {
+      var queues = client.admin().queues();
+      await().until(() -> queues.describe(topic + "-jobs").join().counts().acked() == 1);
+    }
+  }
+
   static class Outage {
     volatile boolean down = true;
 
@@ -207,7 +283,7 @@ class StarterIT {
   }
 
   @Test
-  void healthIsDownWhileNearlyEverythingFails() {
+  void healthIsDownWhileEverythingFails() {
     try (var context = start(Declared.class, Outage.class)) {
       awaitHealth(context, Status.UP, "RUNNING");
       var producer = context.getBean(MillraceClient.class).producer();

@@ -10,9 +10,9 @@ import io.micrometer.core.instrument.simple.SimpleMeterRegistry;
 import io.millrace.client.MillraceClient;
 import io.millrace.client.admin.TopicSpec;
 import io.millrace.client.consumer.ConsumerRecord;
+import io.millrace.client.consumer.FailureKind;
 import io.millrace.client.consumer.Reader;
 import io.millrace.client.errors.DeliveryTimeoutException;
-import io.millrace.client.errors.PostponedException;
 import io.millrace.client.errors.RecordTooLargeException;
 import io.millrace.client.producer.Producer;
 import io.millrace.client.producer.ProducerRecord;
@@ -321,7 +321,7 @@ class JdbcIT {
                 handle(
                     (connection, record) ->
                         Sql.execute(connection, "SELECT pg_terminate_backend(pg_backend_pid())")))
-        .isInstanceOf(PostponedException.class);
+        .matches(e -> FailureKind.of(e) == FailureKind.UNAVAILABLE);
     IdempotentHandler.Effect<String, String> swallowsError =
         (connection, record) -> {
           add(connection, "a", "rolled back");

@@ -121,7 +121,7 @@ class GroupCommandIT {
 
   /** A member that is waiting for a failed dependency must not appear healthy. */
   @Test
-  void whyReportsASlowdown() throws Exception {
+  void whyReportsRetriesAndTheirCause() throws Exception {
     cluster.succeed("topic", "create", "stuck", "--partitions", "1");
     cluster.succeedWith("a\n".repeat(30), "produce", "stuck");
     String bootstrap = "127.0.0.1:" + cluster.basePort();
@@ -137,7 +137,7 @@ class GroupCommandIT {
           .untilAsserted(
               () ->
                   assertThat(cluster.succeed("group", "why", "stuck").out())
-                      .contains("slowed down", "the database is gone"));
+                      .contains("wait for or behind a retry", "the database is gone"));
       assertThat(cluster.succeed("where", "stuck/0/3").out()).contains("the database is gone");
       assertThat(consumer.stats().handled()).isZero();
     }

@@ -15,6 +15,7 @@ import io.millrace.client.consumer.GroupMember;
 import io.millrace.client.consumer.RecordHandler;
 import io.millrace.client.errors.DeserializationException;
 import io.millrace.client.errors.PermanentFailureException;
+import io.millrace.client.errors.UnavailableException;
 import io.millrace.client.producer.ProducerRecord;
 import io.millrace.client.queue.QueueConsumerConfig;
 import io.millrace.client.queue.QueueHandler;
@@ -28,14 +29,18 @@ import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.Collections;
 import java.util.EnumSet;
+import java.util.HashSet;
 import java.util.List;
 import java.util.Random;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.CopyOnWriteArrayList;
+import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
 import java.util.concurrent.TimeUnit;
+import java.util.function.Consumer;
 import java.util.function.Supplier;
 import java.util.stream.Collectors;
 import java.util.stream.IntStream;
@@ -53,6 +58,7 @@ class CarelessHandlersIT {
 
   private static final Duration OUTAGE = Duration.ofSeconds(30);
   private static final Duration LEASE = Duration.ofSeconds(30);
+  private static final Duration TIMEOUT = Duration.ofSeconds(40);
   private static final Duration POLL = Duration.ofMillis(200);
 
   private enum Way {
@@ -76,6 +82,11 @@ class CarelessHandlersIT {
     SERDE_THROWS_ONCE,
     HANG_ONCE,
     FORGET_ACK_ONCE,
+    /** Waits for the handler timeout, and then returns as if it had succeeded. */
+    SWALLOW_TIMEOUT_ONCE,
+    /** Waits until a close interrupts it, and then returns as if it had succeeded. */
+    SWALLOW_CLOSE_ONCE,
+    CLOSE_ITSELF_ONCE,
     THROW,
     OVERFLOW_STACK,
     REJECT,
@@ -96,11 +107,12 @@ class CarelessHandlersIT {
       int workers,
       int outageAt,
       boolean outageInSerde,
+      boolean outageIsReported,
       int speedup) {
 
     static Script generate(long seed, int count, int speedup) {
       var random = new Random(seed);
-      int keys = random.nextBoolean() ? 10 : count / 2;
+      int keys = random.nextBoolean() ? 20 : count / 2;
       List<Behaviour> records = new ArrayList<>(Collections.nCopies(count, Behaviour.SUCCEED));
       int key = 0;
       for (Behaviour behaviour : Behaviour.values()) { // One for each key, or their delays add up.
@@ -111,6 +123,7 @@ class CarelessHandlersIT {
           keys,
           1 + random.nextInt(4),
           random.nextInt(count / 2),
+          random.nextBoolean(),
           random.nextBoolean(),
           speedup);
     }
@@ -182,7 +195,9 @@ class CarelessHandlersIT {
     private final Set<Integer> misbehaved = ConcurrentHashMap.newKeySet();
     private final List<Order> saved = Collections.synchronizedList(new ArrayList<>());
     private Long outageStartNanos;
-    private Supplier<ConsumerStats> stats;
+    private final List<Supplier<ConsumerStats>> stats = new CopyOnWriteArrayList<>();
+    private final Object restartLock = new Object();
+    private Consumer<Duration> closer;
 
     Application(MillraceClient client, Script script, Source source, Way way) {
       this.client = client;
@@ -193,11 +208,42 @@ class CarelessHandlersIT {
     }
 
     void start() {
-      stats = source == Source.GROUP ? joinGroup()::stats : joinQueue()::stats;
+      synchronized (restartLock) {
+        if (source == Source.GROUP) {
+          GroupMember member = joinGroup();
+          stats.add(member::stats);
+          closer = member::close;
+        } else {
+          QueueMember member = joinQueue();
+          stats.add(member::stats);
+          closer = member::close;
+        }
+      }
+    }
+
+    private Consumer<Duration> closer() {
+      synchronized (restartLock) {
+        return closer;
+      }
+    }
+
+    /** Replaces a consumer, unless that has happened already. */
+    private CompletableFuture<?> restart(Consumer<Duration> closing, Duration timeout) {
+      return CompletableFuture.runAsync(
+          () -> {
+            closing.accept(timeout);
+            synchronized (restartLock) {
+              if (closer == closing) {
+                start();
+              }
+            }
+          },
+          threads);
     }
 
     private GroupMember joinGroup() {
       var config = ConsumerConfig.builder(name, "orders").workers(script.workers);
+      config.handlerTimeout(scaled(TIMEOUT));
       if (script.speedup > 1) {
         config.failurePolicy(
             FailurePolicy.builder()
@@ -234,6 +280,7 @@ class CarelessHandlersIT {
       }
       client.admin().declareQueue(spec.build()).join();
       var config = QueueConsumerConfig.builder(name).workers(script.workers);
+      config.handlerTimeout(scaled(TIMEOUT));
       QueueHandler<String, Order> handler = job -> handle(List.of(job.value()));
       return switch (way) {
         case HANDLER -> client.subscribeQueue(config.build(), keys, orders, handler);
@@ -285,7 +332,7 @@ class CarelessHandlersIT {
       }
       if (misbehavesNow(id, Behaviour.SERDE_THROWS_ONCE) || (script.outageInSerde && isDown())) {
         misbehaved.add(id); // An outage may leave a record only one attempt.
-        throw new IllegalStateException("the schema registry is down");
+        throw outage("the schema registry is down");
       }
       return new Order(id);
     }
@@ -296,19 +343,48 @@ class CarelessHandlersIT {
 
     /** Saves all of the orders or none. */
     private void handle(List<Order> batch) {
+      if (way != Way.POLL && batch.stream().anyMatch(this::isInterrupted)) {
+        return;
+      }
       batch.forEach(this::process);
       saved.addAll(batch);
     }
 
+    private boolean isInterrupted(Order order) {
+      if (misbehavesNow(order.id, Behaviour.SWALLOW_CLOSE_ONCE)) {
+        restart(closer(), Duration.ZERO);
+      } else if (!misbehavesNow(order.id, Behaviour.SWALLOW_TIMEOUT_ONCE)) {
+        return false;
+      }
+      try {
+        return new CountDownLatch(1).await(1, TimeUnit.HOURS);
+      } catch (InterruptedException e) {
+        return true;
+      }
+    }
+
+    private RuntimeException outage(String message) {
+      return script.outageIsReported
+          ? new UnavailableException(message)
+          : new IllegalStateException(message);
+    }
+
     private Order process(Order order) {
       order.fees++;
+      if (misbehavesNow(order.id, Behaviour.CLOSE_ITSELF_ONCE)) {
+        Consumer<Duration> closing = closer();
+        if (way != Way.ASYNC) { // Only the thread that was given the record counts as its handler.
+          closing.accept(Duration.ofHours(1));
+        }
+        restart(closing, Duration.ofHours(1));
+      }
       if (misbehavesNow(order.id, Behaviour.HANG_ONCE)) {
         new CompletableFuture<>()
             .orTimeout(scaled(LEASE.plusSeconds(5)).toMillis(), TimeUnit.MILLISECONDS)
             .join();
       }
       if (misbehavesNow(order.id, Behaviour.THROW_ONCE) || (!script.outageInSerde && isDown())) {
-        throw new IllegalStateException("the database is down");
+        throw outage("the database is down");
       }
       return switch (script.records.get(order.id)) {
         case THROW -> throw new IllegalArgumentException("bad");
@@ -337,7 +413,7 @@ class CarelessHandlersIT {
     void verify() {
       await(name)
           .atMost(Duration.ofMinutes(5))
-          .until(() -> savedIds().size() + stats.get().deadLetters() >= script.records.size());
+          .until(() -> savedIds().containsAll(script.ids(false)));
 
       assertThat(savedIds().stream().sorted().toList()).as(name).isEqualTo(script.ids(false));
       assertThat(deadLetters()).as(name).containsExactlyInAnyOrderElementsOf(script.ids(true));
@@ -347,7 +423,9 @@ class CarelessHandlersIT {
             .collect(Collectors.groupingBy(id -> id % script.keys))
             .forEach((key, ids) -> assertThat(ids).as(name).isSorted());
       }
-      assertThat(stats.get().maxUnacknowledged()).as(name).isLessThanOrEqualTo(defaultPrefetch());
+      assertThat(stats)
+          .as(name)
+          .allMatch(each -> each.get().maxUnacknowledged() <= defaultPrefetch());
     }
 
     private int defaultPrefetch() {
@@ -361,15 +439,21 @@ class CarelessHandlersIT {
       return List.copyOf(saved).stream().map(order -> order.id).distinct().toList();
     }
 
-    private List<Integer> deadLetters() {
-      List<Integer> ids = new ArrayList<>();
+    /** A close may repeat a dead letter, like any other outcome. */
+    private Set<Integer> deadLetters() {
+      Set<Integer> ids = new HashSet<>();
+      String topic = ConsumerConfig.deadLetterTopic("orders", name);
+      await(name)
+          .atMost(Duration.ofMinutes(5))
+          .until(() -> stats.stream().anyMatch(each -> each.get().deadLetters() > 0));
       try (var reader = client.reader(keys, keys)) {
-        reader.assignAll(ConsumerConfig.deadLetterTopic("orders", name));
-        await()
+        reader.assignAll(topic);
+        await(name)
+            .atMost(Duration.ofMinutes(5))
             .until(
                 () -> {
                   reader.poll(POLL).forEach(letter -> ids.add(Integer.valueOf(letter.value())));
-                  return ids.size() >= stats.get().deadLetters();
+                  return ids.containsAll(script.ids(true));
                 });
       }
       return ids;

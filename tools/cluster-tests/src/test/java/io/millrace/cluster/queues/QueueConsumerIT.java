@@ -43,6 +43,7 @@ import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.Semaphore;
 import java.util.function.Predicate;
 import java.util.stream.Collectors;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
 /** Tests queues through the public client API, against three brokers. */
@@ -127,18 +128,18 @@ class QueueConsumerIT extends ConsumerTestBase {
   }
 
   @Test
-  void stuckHandlerLosesItsRecordsAtTheExtensionLimit() throws Exception {
-    create(1, spec().lease(Duration.ofSeconds(1)).maxAttempts(100));
-    produce(0, 2, 2);
-    client.subscribeQueue(
-        queueConfig().handlerTimeout(MOMENT).build(),
-        record -> {
-          see(record.record());
-          new CountDownLatch(1).await();
-        });
-    await().until(() -> !seen.isEmpty());
-    client.subscribeQueue(queueConfig().build(), record -> {});
-    awaitCounts(counts -> counts.acked() == 2);
+  @Tag("faults")
+  void handlerThatIgnoresItsTimeoutLosesItsRecord() throws Exception {
+    create(1, spec().backoff(MOMENT, MOMENT));
+    send(ProducerRecord.of(topic, new byte[1]).withHeader("tenant", "anna"));
+    var finish = new CompletableFuture<Void>();
+    client.subscribeQueue(queueConfig().handlerTimeout(MOMENT).build(), record -> finish.join());
+    awaitCounts(counts -> counts.inFlight() == 1);
+
+    var job = poll(consumer(1), 1).get(0);
+    finish.complete(null);
+    assertThat(job.attempt()).isEqualTo(2);
+    assertThat(job.header("tenant")).isEqualTo("anna");
   }
 
   @Test

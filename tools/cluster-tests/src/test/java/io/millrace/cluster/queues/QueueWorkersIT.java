@@ -20,6 +20,7 @@ import io.millrace.embedded.ClusterFixture;
 import java.io.IOException;
 import java.time.Duration;
 import java.util.ArrayList;
+import java.util.Collections;
 import java.util.List;
 import java.util.Map;
 import java.util.Queue;
@@ -196,7 +197,7 @@ class QueueWorkersIT {
   }
 
   @Example
-  void batchFillsFromAllLeadersAndAnOutageEndsItsSplit() {
+  void batchFillsFromAllLeadersAndIsNotSplitInAnOutage() {
     String queue = createQueue(3, HOUR, 100);
     send(IntStream.range(0, 300).mapToObj(i -> job(queue, "job" + i)).toList());
     var config =
@@ -212,9 +213,20 @@ class QueueWorkersIT {
               throw new IllegalStateException("down");
             });
 
-    await().until(() -> workers.stats().failed() > 22);
-    assertThat(sizes).startsWith(300, 150).filteredOn(size -> size > 1).hasSizeLessThan(30);
-    assertThat(workers.problem().orElseThrow()).contains("slowed down");
+    await().until(() -> workers.stats().failed() >= 300);
+    assertThat(sizes).startsWith(300, 1);
+  }
+
+  @Example
+  void batchIsFullAtTheByteLimit() {
+    String queue = createQueue(1, HOUR, 1);
+    send(Collections.nCopies(60, ProducerRecord.of(queue, "key", "x".repeat(500_000))));
+    var config = QueueConsumerConfig.builder(queue).prefetchBytes(1 << 20).batchWait(HOUR);
+    var workers =
+        client.subscribeQueueBatch(config.build(), Serdes.bytes(), Serdes.bytes(), batch -> {});
+
+    await().until(() -> workers.stats().handled() > 50);
+    assertThat(workers.stats().maxUnacknowledged()).isLessThan(50);
   }
 
   /** Runs a process, and starts another whenever a job kills it. */

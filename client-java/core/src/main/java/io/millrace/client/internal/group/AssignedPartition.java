@@ -63,6 +63,11 @@ public final class AssignedPartition {
   State state = State.CLAIMING;
   int pendingRecords;
 
+  /** The pending records that wait for or behind a retry, and since when there have been any. */
+  int parkedRecords;
+
+  long parkedSinceNanos;
+
   // Null until the claim is granted.
   @Nullable PartitionProgress progress;
   Fetcher.@Nullable Handle fetch;
@@ -242,6 +247,10 @@ public final class AssignedPartition {
     return !lastError().isEmpty() || (isActive() && fetch().isRetrying());
   }
 
+  String describeRetries() {
+    return parkedRecords + " records wait for or behind a retry; last failure: " + lastFailure;
+  }
+
   String health() {
     String text =
         switch (state) {
@@ -249,6 +258,9 @@ public final class AssignedPartition {
           case ACTIVE -> fetch().health() + "; " + progress + (paused ? "; paused" : "");
           case RELEASING, CLOSED -> name + ": releasing, " + pendingRecords + " records in flight";
         };
+    if (parkedRecords > 0) {
+      text += "; " + describeRetries();
+    }
     if (gapLimitReached) {
       text +=
           "; at the limit of "

@@ -84,8 +84,6 @@ public final class GroupSession implements Session {
   /** Signalled when a commit finishes or a partition is closed. */
   final Condition changed = lock.newCondition();
 
-  int parkedRecords;
-
   private final Counters counters = new Counters();
   private final Fetcher fetcher;
   private final CoordinatorClient coordinator;
@@ -175,7 +173,8 @@ public final class GroupSession implements Session {
 
   /** Returns the number of records that are queued, parked or being processed. */
   public long unacknowledged() {
-    return fetcher.unacknowledged() + parkedRecords;
+    int parked = partitions.values().stream().mapToInt(each -> each.parkedRecords).sum();
+    return fetcher.unacknowledged() + parked;
   }
 
   public Counters counters() {
@@ -655,9 +654,6 @@ public final class GroupSession implements Session {
       lines.add(
           "at the prefetch limit of " + fetcher.prefetchRecords() + " unacknowledged records");
     }
-    if (parkedRecords > 0) {
-      lines.add(parkedRecords + " records wait for or behind a retry");
-    }
     List<AssignedPartition> busy =
         partitions.values().stream().filter(partition -> !partition.isCaughtUp()).toList();
     busy.forEach(partition -> lines.add(partition.health()));
@@ -687,6 +683,8 @@ public final class GroupSession implements Session {
     for (AssignedPartition partition : partitions.values()) {
       if (!partition.lastError().isEmpty()) {
         notes.add(partition, partition.waitingSinceNanos, partition.lastError());
+      } else if (partition.parkedRecords > 0) {
+        notes.add(partition, partition.parkedSinceNanos, partition.describeRetries());
       }
     }
     dispatcher.addNotes(notes);

@@ -104,7 +104,9 @@ public final class PendingRecord extends HeldRecord {
   public void park() {
     if (!parked && !settled) {
       parked = true;
-      partition.session.parkedRecords++;
+      if (partition.parkedRecords++ == 0) {
+        partition.parkedSinceNanos = Ticks.now();
+      }
       partition.releaseCredit(1, -PARKED_BYTES);
     }
   }
@@ -148,7 +150,7 @@ public final class PendingRecord extends HeldRecord {
     if (partition.manualAck) {
       partition.awaitingAck.remove(record.offset());
     }
-    partition.session.parkedRecords -= parked ? 1 : 0;
+    partition.parkedRecords -= parked ? 1 : 0;
     return true;
   }
 }

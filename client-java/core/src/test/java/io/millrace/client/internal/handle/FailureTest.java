@@ -8,6 +8,8 @@ import io.millrace.client.consumer.FailureKind;
 import io.millrace.client.errors.PermanentFailureException;
 import io.millrace.client.errors.UnavailableException;
 import io.millrace.common.Header;
+import java.sql.SQLException;
+import java.sql.SQLTransientConnectionException;
 import java.util.List;
 import org.junit.jupiter.api.Test;
 
@@ -23,6 +25,16 @@ class FailureTest {
     assertThat(kind(new RuntimeException(new UnavailableException("x"))))
         .isEqualTo(FailureKind.UNAVAILABLE);
     assertThat(kind(new IllegalStateException())).isEqualTo(FailureKind.UNKNOWN);
+  }
+
+  @Test
+  void lostJdbcConnectionIsUnavailableAndOtherSqlErrorsAreNot() {
+    for (var lost :
+        List.of(new SQLException("lost", "08006"), new SQLTransientConnectionException("pool"))) {
+      assertThat(kind(new RuntimeException(lost))).isEqualTo(FailureKind.UNAVAILABLE);
+    }
+    assertThat(kind(new SQLException("duplicate key", "23505"))).isEqualTo(FailureKind.UNKNOWN);
+    assertThat(kind(new SQLException("no state"))).isEqualTo(FailureKind.UNKNOWN);
   }
 
   @Test
