@@ -134,6 +134,22 @@ class DeliveryOrderProperties {
     assertThat(receive(2)).containsExactly(low);
   }
 
+  @Example
+  void redeliveriesAndNewJobsTakeTurnsUnlessTheConsumerLimitsRedeliveries() {
+    start(1);
+    Partition partition = partitions.get(0);
+    List<Job> jobs = Stream.generate(() -> partition.add("normal")).limit(4).toList();
+    settle(receive(1).get(0), SettleAction.SETTLE_RETRY);
+
+    assertThat(partition.engine.peek(QueuePriority.PRIORITY_NORMAL, 9, 0, Long.MAX_VALUE))
+        .containsExactly(1L, 2L, 3L);
+    for (Job next : jobs.subList(1, 4)) {
+      assertThat(receive(1)).containsExactly(jobs.get(0));
+      settle(jobs.get(0), SettleAction.SETTLE_RELEASE);
+      assertThat(receive(1)).containsExactly(next);
+    }
+  }
+
   private void start(int count) {
     chooser = new PartitionChooser();
     partitions = Stream.generate(Partition::new).limit(count).toList();

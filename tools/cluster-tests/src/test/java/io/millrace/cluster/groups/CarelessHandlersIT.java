@@ -373,7 +373,8 @@ class CarelessHandlersIT {
       order.fees++;
       if (misbehavesNow(order.id, Behaviour.CLOSE_ITSELF_ONCE)) {
         Consumer<Duration> closing = closer();
-        if (way != Way.ASYNC) { // Only the thread that was given the record counts as its handler.
+        // These two run in a stage's thread and in a serde, where a close would wait for itself.
+        if (way != Way.ASYNC && !(way == Way.POLL && source == Source.GROUP)) {
           closing.accept(Duration.ofHours(1));
         }
         restart(closing, Duration.ofHours(1));

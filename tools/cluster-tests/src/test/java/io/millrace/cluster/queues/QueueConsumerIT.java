@@ -131,7 +131,7 @@ class QueueConsumerIT extends ConsumerTestBase {
   @Tag("faults")
   void handlerThatIgnoresItsTimeoutLosesItsRecord() throws Exception {
     create(1, spec().backoff(MOMENT, MOMENT));
-    send(ProducerRecord.of(topic, new byte[1]).withHeader("tenant", "anna"));
+    send(ProducerRecord.of(topic, new byte[1], new byte[1]).withHeader("tenant", "anna"));
     var finish = new CompletableFuture<Void>();
     client.subscribeQueue(queueConfig().handlerTimeout(MOMENT).build(), record -> finish.join());
     awaitCounts(counts -> counts.inFlight() == 1);

@@ -221,7 +221,8 @@ class QueueWorkersIT {
   void batchIsFullAtTheByteLimit() {
     String queue = createQueue(1, HOUR, 1);
     send(Collections.nCopies(60, ProducerRecord.of(queue, "key", "x".repeat(500_000))));
-    var config = QueueConsumerConfig.builder(queue).prefetchBytes(1 << 20).batchWait(HOUR);
+    var config =
+        QueueConsumerConfig.builder(queue).prefetchBytes(1 << 20).batchWait(Duration.ofMinutes(10));
     var workers =
         client.subscribeQueueBatch(config.build(), Serdes.bytes(), Serdes.bytes(), batch -> {});
 
