@@ -12,11 +12,15 @@ import java.util.Map;
  *
  * <pre>{@code
  * Map<Object, Exception> failures = new IdentityHashMap<>();
+ * Set<String> failedKeys = new HashSet<>();
  * for (var record : records) {
  *   try {
- *     send(record.value());
+ *     if (record.key() == null || !failedKeys.contains(record.key())) {
+ *       send(record.value());
+ *     }
  *   } catch (IOException e) {
  *     failures.put(record, e);
+ *     failedKeys.add(record.key());
  *   }
  * }
  * if (!failures.isEmpty()) {
@@ -25,7 +29,9 @@ import java.util.Map;
  * }</pre>
  *
  * <p>Each named record is treated as if it had failed alone with its cause. Where records are
- * ordered, the later ones with its key wait for it and then run again.
+ * ordered, the later ones with its key wait for it and then run again, so the handler should skip
+ * them as above. Where they are not, as in an unordered queue, it must process or name every
+ * record.
  *
  * <p>The whole batch fails instead if the exception is wrapped in another, or names an object that
  * the handler was not given.

@@ -12,7 +12,9 @@ import org.jspecify.annotations.Nullable;
  * takes, and a batch is not split.
  *
  * <p>If only some records are affected, such as those of one customer, throw {@link
- * PostponedException} instead. That does not pause the others.
+ * PostponedException} instead. That does not pause the others, and has no time limit. A record that
+ * keeps throwing this exception while others succeed, and no further ones are affected, ends as an
+ * ordinary failure.
  */
 public class UnavailableException extends RuntimeException {
 

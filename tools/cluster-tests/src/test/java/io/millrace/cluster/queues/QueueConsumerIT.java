@@ -617,7 +617,7 @@ class QueueConsumerIT extends ConsumerTestBase {
       QueueConsumer<String, String> consumer, int count) {
     List<QueueRecord<String, String>> records = new ArrayList<>();
     while (records.size() < count) {
-      assertThat(records.addAll(consumer.poll(LONG))).as("%s", consumer.lastError()).isTrue();
+      assertThat(records.addAll(consumer.poll(LONG))).as("%s", consumer.problem()).isTrue();
     }
     assertThat(records).hasSize(count);
     return records;

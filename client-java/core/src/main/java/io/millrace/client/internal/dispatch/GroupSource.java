@@ -197,10 +197,11 @@ final class GroupSource implements RecordSource<PendingRecord> {
       return;
     }
     long now = Ticks.now();
+    String status = failure.status();
     for (PendingRecord record : records) {
       record.isRetry = true;
       record.failingSinceNanos = Math.min(record.failingSinceNanos, now);
-      record.partition().lastFailure = failure.reason();
+      record.partition().lastFailure = status;
       queueOf(record).items().forEach(PendingRecord::park);
     }
     putBack(records, now + delayNanos);

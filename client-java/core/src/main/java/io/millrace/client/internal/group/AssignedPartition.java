@@ -135,7 +135,7 @@ public final class AssignedPartition {
   /** When a record was last acknowledged. */
   public long finishedNanos;
 
-  /** Why a record was last retried. */
+  /** The {@code Failure.status()} of the record that was last retried. */
   public String lastFailure = "";
 
   AssignedPartition(Assigned assignment, GroupSession session) {
@@ -248,7 +248,7 @@ public final class AssignedPartition {
   }
 
   String describeRetries() {
-    return parkedRecords + " records wait for or behind a retry; last failure: " + lastFailure;
+    return parkedRecords + " records wait for or behind a retry; " + lastFailure;
   }
 
   String health() {

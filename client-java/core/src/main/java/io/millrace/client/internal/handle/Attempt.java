@@ -90,7 +90,11 @@ final class Attempt<T extends HeldRecord> {
   }
 
   void succeeded() {
-    finish(endCall());
+    List<T> call = endCall();
+    if (call.size() == records.size()) {
+      engine.succeededAsTaken(call);
+    }
+    finish(call);
     if (probing) {
       probing = false;
       split(parts.pop());

@@ -5,7 +5,9 @@ import io.millrace.common.TopicPartition;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.Objects;
 import java.util.Optional;
+import java.util.OptionalInt;
 import java.util.concurrent.TimeUnit;
 import java.util.random.RandomGenerator;
 
@@ -20,21 +22,25 @@ import java.util.random.RandomGenerator;
  *
  * <p>Calls that were already running when the breaker opened say nothing new, and are ignored.
  *
- * <p><b>False claims.</b> A record that always claims "unavailable" would pause the consumer again
- * and again, and never end. In a real outage or under a rate limit, further records are refused or
- * refused ones succeed. If neither has happened while other records succeeded, a repeated refusal
- * is a <em>strike</em>:
+ * <p><b>Partial outages.</b> Some records may be refused again and again while others succeed. They
+ * may be the only ones that need the dependency, or their claim may be false. Pausing for them
+ * would hold back all others, so they are only postponed, for as long as most new records succeed.
+ * A record has a <em>strike</em> against it if it is refused again, although nothing has confirmed
+ * an outage while others succeeded:
  *
  * <pre>
- * A is refused             the breaker opens
- * B succeeds               it closes
- * A is refused 3 times     strikes: A waits for a second each time, and nothing else does
- * A is refused again       an ordinary failure from now on
- * C is refused             a real outage after all: the breaker opens, also for A
+ * A is refused          the breaker opens
+ * B succeeds            it closes
+ * A is refused twice    two strikes: A is postponed each time, and nothing else waits
+ * A is refused again    an ordinary failure from now on
+ * C is refused          that confirms an outage: A and C are postponed, and use no attempt
+ * D, E, F are refused   most new records are refused: the breaker opens
  * </pre>
  *
- * <p>In the worst case, more than one new record in ten is refused. That counts as an outage, so
- * each refusal costs the other records a pause.
+ * <p>The success of a refused record confirms an outage too, as it does under a rate limit.
+ *
+ * <p>In the worst case, a long run of records makes false claims. That cannot be told from an
+ * outage, so each of them costs the other records a pause.
  *
  * <p>Times are in nanoseconds of the engine's clock. Guarded by the session lock.
  */
@@ -45,10 +51,19 @@ public final class CircuitBreaker {
   /** Another trial starts after this time, so that one long call cannot idle all workers. */
   private static final long TRIAL_NANOS = TimeUnit.SECONDS.toNanos(5);
 
-  private static final long STRIKE_NANOS = TimeUnit.SECONDS.toNanos(1);
-  private static final int MAX_STRIKES = 3;
+  /**
+   * After so many refused trials, which take about 45 s, a trial is a single record. Otherwise, one
+   * false claim would stop a consumer forever if its batch holds a record of every key.
+   */
+  private static final int BATCH_TRIALS = 16;
 
-  /** A strike needs this many successes, or one for each refused record if those are fewer. */
+  /** How long an outage counts as partial after the last sign of that. */
+  private static final long PARTIAL_NANOS = TimeUnit.SECONDS.toNanos(40);
+
+  private static final long HEAD_START_NANOS = TimeUnit.MILLISECONDS.toNanos(200);
+  private static final int MAX_STRIKES = 2;
+
+  /** So many successes are enough for a strike, and outweigh at most so many refusals. */
   private static final int CONVINCING_SUCCESSES = 10;
 
   /** Fits the largest batch. A record that is forgotten counts as refused for the first time. */
@@ -66,8 +81,13 @@ public final class CircuitBreaker {
   /** The refused records and their strikes. A queue's job outlives its {@link HeldRecord}. */
   private final Map<Position, Integer> strikes = new LinkedHashMap<>();
 
-  /** The records that have succeeded since the last sign of a real outage. */
+  /** The records that have succeeded since an outage was last confirmed. */
   private long successes;
+
+  /** By how many the successes outnumber the new refusals, since the breaker last opened. */
+  private int margin;
+
+  private long partialUntilNanos = Long.MIN_VALUE;
 
   /** How often the breaker has opened since it was last closed. */
   private int openings;
@@ -91,10 +111,28 @@ public final class CircuitBreaker {
     return pausedUntilNanos;
   }
 
+  /** Returns the most records for the next call. */
+  int limit(int batchSize) {
+    return openings > BATCH_TRIALS ? 1 : batchSize;
+  }
+
+  /** After a refused trial, retries wait a little longer, so that a new record gets the next. */
+  long retriesPausedUntilNanos() {
+    return openings > 1 ? pausedUntilNanos + HEAD_START_NANOS : 0;
+  }
+
   void callStarted(long now) {
     if (isOpen()) {
+      if (hasNothingToTry(now)) {
+        firstOpenedNanos = now;
+      }
       pausedUntilNanos = now + TRIAL_NANOS;
     }
+  }
+
+  /** A trial is long overdue, for example because another consumer has done the refused jobs. */
+  private boolean hasNothingToTry(long now) {
+    return now >= pausedUntilNanos + TRIAL_NANOS;
   }
 
   /** Notes a call that was not refused. Returns false if it is ignored. */
@@ -108,11 +146,18 @@ public final class CircuitBreaker {
   }
 
   public void succeeded(List<? extends HeldRecord> records) {
-    successes += responded(records.get(0)) ? records.size() : 0;
+    // A record that is taken out of a refused batch says nothing about the rest of that batch.
+    boolean mayConfirm = openings <= BATCH_TRIALS;
+    if (responded(records.get(0))) {
+      successes += records.size();
+      margin = Math.min(CONVINCING_SUCCESSES, margin + 1);
+    }
     for (int i = 0; i < records.size() && !strikes.isEmpty(); i++) {
       Integer earlier = strikes.remove(Position.of(records.get(i)));
-      if (earlier != null && earlier <= MAX_STRIKES) {
+      if (mayConfirm && earlier != null && earlier <= MAX_STRIKES) {
         successes = 0;
+        margin = 0;
+        partialUntilNanos = Long.MIN_VALUE;
       }
     }
   }
@@ -120,25 +165,29 @@ public final class CircuitBreaker {
   /** Notes a refused call. Returns false if its claim is to count as an ordinary failure. */
   boolean refused(List<? extends HeldRecord> records, Failure failure, long now) {
     List<Position> positions = records.stream().map(Position::of).toList();
-    int earlier = positions.stream().mapToInt(p -> strikes.getOrDefault(p, -1)).max().orElse(-1);
-    if (earlier < 0) {
+    OptionalInt earlier =
+        positions.stream().map(strikes::get).filter(Objects::nonNull).mapToInt(n -> n).max();
+    if (earlier.isEmpty()) {
       successes = 0;
+      margin--;
+    } else if (margin > 0) {
+      partialUntilNanos = now + PARTIAL_NANOS;
     }
-    boolean isStrike = earlier >= 0 && successes >= Math.min(strikes.size(), CONVINCING_SUCCESSES);
-    int count = isStrike ? Math.min(earlier, MAX_STRIKES) + 1 : 0;
+    // A batch needs little evidence, because an ordinary failure only has it probed and split.
+    int needed = records.size() > 1 ? 1 : Math.min(strikes.size(), CONVINCING_SUCCESSES);
+    int count = earlier.isPresent() && successes >= needed ? earlier.getAsInt() + 1 : 0;
     positions.forEach(position -> strikes.put(position, count));
     while (strikes.size() > MAX_REMEMBERED) {
       strikes.remove(strikes.keySet().iterator().next());
     }
-    if (isStrike) {
-      responded(records.get(0));
-    } else {
+    if (margin <= 0 || now >= partialUntilNanos) {
       open(records.get(0), failure, now);
     }
     return count <= MAX_STRIKES;
   }
 
   private void open(HeldRecord first, Failure failure, long now) {
+    margin = 0;
     if (first.startedNanos > openedNanos) {
       if (!isOpen()) {
         firstOpenedNanos = now;
@@ -153,19 +202,8 @@ public final class CircuitBreaker {
     }
   }
 
-  /** Returns how long the records of a call that has just been refused must wait. */
-  long delayNanos(Failure failure, long now) {
-    return isOpen()
-        ? Math.max(0, pausedUntilNanos - now)
-        : Math.max(STRIKE_NANOS, failure.retryAfterNanos());
-  }
-
-  /**
-   * Describes the outage. Once a trial is long overdue, the consumer has nothing to try, for
-   * example because another one has finished the refused jobs.
-   */
   Optional<Stall> outage(long now) {
-    return isOpen() && now < pausedUntilNanos + TRIAL_NANOS
+    return isOpen() && !hasNothingToTry(now)
         ? Optional.of(
             new Stall(firstOpenedNanos, "paused until a dependency is available: " + reason))
         : Optional.empty();

@@ -7,6 +7,7 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.ThreadLocalRandom;
+import java.util.concurrent.TimeUnit;
 import java.util.function.LongSupplier;
 import java.util.random.RandomGenerator;
 
@@ -28,14 +29,17 @@ import java.util.random.RandomGenerator;
 public final class Engine<T extends HeldRecord> {
 
   /**
-   * The last attempts of a record are used only when it fails alone. Otherwise, a batch behind a
-   * rate limit would use up the attempts of its records, and each probe that is refused would then
-   * dead-letter a good record.
+   * A record uses its last attempts only if it fails alone, and while the retries of others do not
+   * succeed either. Otherwise, a rate limit would dead-letter the good records that it happens to
+   * refuse a few times in a row.
    */
-  private static final int ATTEMPTS_ALONE = 2;
+  private static final int LAST_ATTEMPTS = 2;
+
+  /** How long the success of a retry shows that failures pass. */
+  private static final long PASSING_NANOS = TimeUnit.SECONDS.toNanos(15);
 
   public final CircuitBreaker breaker;
-  public final RetryBudget budget = new RetryBudget();
+  public final RetryBudget budget;
   public final LongSupplier clock;
   public final RandomGenerator random;
 
@@ -45,6 +49,7 @@ public final class Engine<T extends HeldRecord> {
   private final Counters counters;
   private final long postponeNanos;
   private boolean paused;
+  private long failuresPassUntilNanos = Long.MIN_VALUE;
 
   /** Creates an engine that follows the client's clock. */
   public Engine(RecordSource<T> source, Counters counters, RateLimitedLog log, long postponeNanos) {
@@ -58,7 +63,7 @@ public final class Engine<T extends HeldRecord> {
   }
 
   /**
-   * @param postponeNanos how long a postponed record waits
+   * @param postponeNanos how long a postponed record waits on average
    */
   public Engine(
       RecordSource<T> source,
@@ -74,6 +79,7 @@ public final class Engine<T extends HeldRecord> {
     this.clock = clock;
     this.random = random;
     this.breaker = new CircuitBreaker(random, counters);
+    this.budget = new RetryBudget(breaker);
   }
 
   /** Returns whether the application has paused the consumer. */
@@ -92,7 +98,7 @@ public final class Engine<T extends HeldRecord> {
 
   /** Returns up to {@code max} records to start now, or none. */
   public List<T> take(int max) {
-    List<T> records = mayStart() ? source.take(max) : List.of();
+    List<T> records = mayStart() ? source.take(breaker.limit(max)) : List.of();
     records.forEach(record -> counters.retriedInPlace += record.failures > 0 ? 1 : 0);
     return records;
   }
@@ -102,7 +108,7 @@ public final class Engine<T extends HeldRecord> {
     if (paused) {
       return Ticks.NEVER;
     }
-    return mayStart() ? source.nextTakeNanos(max) : breaker.pausedUntilNanos();
+    return mayStart() ? source.nextTakeNanos(breaker.limit(max)) : breaker.pausedUntilNanos();
   }
 
   /** Notes that the application gets these records in one call. */
@@ -121,6 +127,16 @@ public final class Engine<T extends HeldRecord> {
       anyNew = !records.get(i).failedAlone;
     }
     budget.succeeded(anyNew);
+  }
+
+  /**
+   * Notes that a call has succeeded without being split. A single retry counts only while most new
+   * records fail, or else occasional failures would keep every bad record from ending.
+   */
+  void succeededAsTaken(List<T> records) {
+    if (records.get(0).failures > 0 && (records.size() > 1 || budget.isLimited())) {
+      failuresPassUntilNanos = clock.getAsLong() + PASSING_NANOS;
+    }
   }
 
   /** Tells the breaker of a failure, and returns the kind as which that failure counts. */
@@ -149,38 +165,53 @@ public final class Engine<T extends HeldRecord> {
     Failure first = failures.values().iterator().next();
     switch (kind) {
       case PERMANENT -> failures.forEach(this::giveUp);
-      case POSTPONED -> source.defer(records, first, postponeNanos);
+      case POSTPONED -> source.defer(records, first, postponement());
       case UNAVAILABLE -> {
         log.warn("a dependency is unavailable for " + records.get(0), first.cause());
-        source.defer(records, first, breaker.delayNanos(first, clock.getAsLong()));
+        long delayNanos =
+            breaker.isOpen()
+                ? Math.max(0, breaker.pausedUntilNanos() - clock.getAsLong())
+                : Math.max(postponement(), first.retryAfterNanos());
+        source.defer(records, first, delayNanos);
       }
       case UNKNOWN -> useAttempts(failures, batch, first);
     }
   }
 
+  /** The jitter keeps the batches that a rate limit has refused from returning all at once. */
+  private long postponement() {
+    return (long) (postponeNanos * random.nextDouble(0.8, 1.2));
+  }
+
   private void useAttempts(Map<T, Failure> failures, List<T> batch, Failure first) {
+    boolean failuresPass = clock.getAsLong() < failuresPassUntilNanos;
     List<T> retries = new ArrayList<>();
+    List<T> spared = new ArrayList<>();
     failures.forEach(
         (record, failure) -> {
           budget.failed(record, clock.getAsLong());
-          if (record.failures + 1 < source.maxAttempts()) {
+          if (failuresPass && hasOnlyLastAttempts(record)) {
+            spared.add(record);
+          } else if (record.failures + 1 < source.maxAttempts()) {
             retries.add(record);
             log.warn(describe(record, record.failures + 1) + "; will retry", failure.cause());
           } else {
             giveUp(record, failure);
           }
         });
-    List<T> spared = new ArrayList<>();
-    for (T record : batch) {
-      (record.failures + ATTEMPTS_ALONE < source.maxAttempts() ? retries : spared).add(record);
-    }
+    batch.forEach(record -> (hasOnlyLastAttempts(record) ? spared : retries).add(record));
     if (!retries.isEmpty()) {
       retries.forEach(record -> record.failures++);
       source.retry(retries, first);
     }
     if (!spared.isEmpty()) {
-      source.defer(spared, first, 0); // The next probe may find a good record, or end a bad one.
+      // Unless failures pass, the next probe may find a good record at once, or end a bad one.
+      source.defer(spared, first, failuresPass ? postponement() : 0);
     }
+  }
+
+  private boolean hasOnlyLastAttempts(T record) {
+    return record.failures + LAST_ATTEMPTS >= source.maxAttempts();
   }
 
   private void giveUp(T record, Failure failure) {

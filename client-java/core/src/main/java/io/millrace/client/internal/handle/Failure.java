@@ -66,6 +66,14 @@ public record Failure(Throwable cause, FailureKind kind) {
     return FailureHeaders.reasonOf(cause);
   }
 
+  /** Describes this failure for a consumer's status, with the remedy if there is one. */
+  public String status() {
+    return kind == FailureKind.UNKNOWN
+        ? "fix the cause, or throw PermanentFailureException if a retry cannot help; last failure: "
+            + reason()
+        : "waiting because of " + reason();
+  }
+
   /** Names a record in a log message, with the trace id of its W3C or B3 header. */
   public static String describe(ConsumerRecord<?, ?> record) {
     String position = "offset " + record.offset() + " of " + record.topicPartition();

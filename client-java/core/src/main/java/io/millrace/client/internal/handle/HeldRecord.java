@@ -11,7 +11,7 @@ public abstract class HeldRecord {
   /** The attempts that the record has used. */
   public int failures;
 
-  /** Whether an attempt is known to have failed because of this record rather than its batch. */
+  /** Whether the record has failed alone. For a job of a queue, that is an estimate. */
   public boolean failedAlone;
 
   /** Whether the record has come back, after a failure or without using an attempt. */

@@ -20,7 +20,7 @@ public interface RecordSource<T extends HeldRecord> {
   /**
    * Work that has begun and is not finished.
    *
-   * @param failure the last failure, or null if the application has the record
+   * @param failure describes the last failure, or is null if the application has the record
    */
   record Unfinished(
       TopicPartition partition, long offset, long sinceNanos, @Nullable String failure) {}

@@ -24,6 +24,8 @@ public final class RetryBudget {
   /** Bounds the delay after a slow retry, or after many that have failed at once. */
   private static final long MAX_DELAY_NANOS = TimeUnit.SECONDS.toNanos(5);
 
+  private final CircuitBreaker breaker;
+
   /** Rises when a new record fails, and falls when one succeeds. */
   private int score;
 
@@ -38,14 +40,18 @@ public final class RetryBudget {
    */
   private long restUntilNanos;
 
-  private boolean isLimited() {
+  RetryBudget(CircuitBreaker breaker) {
+    this.breaker = breaker;
+  }
+
+  boolean isLimited() {
     return score > MAX_SCORE / 2;
   }
 
   /** Returns the time before which no retry may start. */
   public long nextRetryNanos() {
     long affordable = isLimited() ? spentUntilNanos - callsSinceFailure * COST_NANOS : 0;
-    return Math.max(affordable, restUntilNanos);
+    return Math.max(Math.max(affordable, restUntilNanos), breaker.retriesPausedUntilNanos());
   }
 
   /** Returns how many calls with retries may start now. */

@@ -9,14 +9,15 @@ import java.util.Comparator;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.Optional;
 import java.util.Set;
 import java.util.concurrent.TimeUnit;
 
 /**
  * Finds the stalled partitions of a consumer, and logs each stall when it begins. A partition is
  * stalled if its {@linkplain RecordSource#unfinished unfinished work} is older than 20 seconds, or
- * than a longer handler timeout. The cause may be failures, a handler that hangs or a missing ack.
- * Guarded by the session lock.
+ * than a longer handler timeout. The cause may be failures, a handler that hangs, a busy executor
+ * or a missing ack. Guarded by the session lock.
  */
 public final class StallMonitor {
 
@@ -30,6 +31,7 @@ public final class StallMonitor {
   private final RateLimitedLog log;
 
   private Set<TopicPartition> stalledPartitions = Set.of();
+  private boolean hadOutage;
   private List<Stall> stalls = List.of();
 
   public StallMonitor(Engine<?> engine, Duration handlerTimeout, RateLimitedLog log) {
@@ -53,19 +55,26 @@ public final class StallMonitor {
         .filter(work -> work.failure() == null || !engine.isPaused())
         .sorted(Comparator.comparingLong(Unfinished::sinceNanos))
         .forEach(work -> found.computeIfAbsent(work.partition(), key -> describe(work, now)));
-    found.forEach(
-        (partition, stall) -> {
-          if (!stalledPartitions.contains(partition)) {
-            log.warn(stall.reason(), null);
-          }
-        });
+    found.forEach((partition, stall) -> logIf(!stalledPartitions.contains(partition), stall));
     stalledPartitions = found.keySet();
     stalls = new ArrayList<>(found.values());
-    engine
-        .breaker
-        .outage(now)
-        .filter(outage -> now - outage.sinceNanos() >= MIN_AGE_NANOS)
-        .ifPresent(outage -> stalls.add(0, outage));
+
+    Optional<Stall> outage =
+        engine
+            .breaker
+            .outage(now)
+            .filter(each -> now - each.sinceNanos() >= MIN_AGE_NANOS && !engine.isPaused());
+    if (outage.isPresent()) {
+      logIf(!hadOutage, outage.get());
+      stalls.add(0, outage.get());
+    }
+    hadOutage = outage.isPresent();
+  }
+
+  private void logIf(boolean isNew, Stall stall) {
+    if (isNew) {
+      log.warn(stall.reason(), null);
+    }
   }
 
   private static Stall describe(Unfinished work, long now) {
@@ -74,7 +83,7 @@ public final class StallMonitor {
         work.failure() == null
             ? "offset %d of %s is unfinished after %d s; look for a handler that hangs or a missing ack, or raise handlerTimeout"
                 .formatted(work.offset(), work.partition(), seconds)
-            : "no record of %s has succeeded for %d s; fix the cause, or throw PermanentFailureException if a retry cannot help; last failure: %s"
+            : "no record of %s has succeeded for %d s; %s"
                 .formatted(work.partition(), seconds, work.failure());
     return new Stall(work.sinceNanos(), reason);
   }

@@ -78,7 +78,7 @@ public abstract class Workers<T extends HeldRecord, R> implements StagedClose {
     private volatile @Nullable List<@Nullable R> decoded;
 
     /** When the call was created or, once it has left an executor's queue, when it did so. */
-    private volatile long sinceNanos;
+    private long sinceNanos;
 
     private boolean timedOut;
     private boolean abandoned;
@@ -94,12 +94,8 @@ public abstract class Workers<T extends HeldRecord, R> implements StagedClose {
     }
 
     private CompletionStage<?> run() throws Exception {
-      if (settings.executor.isPresent()) {
-        // Run late, a record that has moved on could overwrite what its next consumer has done.
-        if (!lock.get(() -> attempt.mayRun(records))) {
-          return HandlerCall.DONE;
-        }
-        sinceNanos = Ticks.now();
+      if (settings.executor.isPresent() && !lock.get(this::leaveExecutorQueue)) {
+        return HandlerCall.DONE;
       }
       List<@Nullable R> all = new ArrayList<>(records.size());
       decoded = all;
@@ -112,6 +108,16 @@ public abstract class Workers<T extends HeldRecord, R> implements StagedClose {
         }
       }
       return unsettled.isEmpty() ? HandlerCall.DONE : handler.body().handle(unsettled);
+    }
+
+    /**
+     * Restarts the timeout, and returns whether the call may still run. Run late, a record that has
+     * moved on could overwrite what its next consumer has done. A call that has timed out in the
+     * queue is about to be cancelled, and must not count as a failure.
+     */
+    private boolean leaveExecutorQueue() {
+      sinceNanos = Ticks.now();
+      return !timedOut && attempt.mayRun(records);
     }
 
     @Override

@@ -12,7 +12,6 @@ import io.millrace.client.internal.util.Ticks;
 import io.millrace.client.queue.QueueConsumer;
 import io.millrace.client.queue.QueueConsumerConfig;
 import io.millrace.client.queue.QueueRecord;
-import io.millrace.common.MillraceException;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
@@ -135,11 +134,6 @@ public final class PollingQueueConsumer<K, V> implements QueueConsumer<K, V>, St
           woken = true;
           available.signal();
         });
-  }
-
-  @Override
-  public Optional<MillraceException> lastError() {
-    return session.lastError();
   }
 
   @Override

@@ -93,6 +93,9 @@ final class QueueSession implements RecordSource<Delivery>, Session {
   /** How long a failure is remembered without another. That spans the default backoffs. */
   private static final long FAILURE_MEMORY_NANOS = TimeUnit.SECONDS.toNanos(40);
 
+  /** Failures that have ended sooner than this were passing, and are no stall. */
+  private static final long MIN_FAILING_NANOS = TimeUnit.SECONDS.toNanos(10);
+
   /** How many redeliveries a request may lease, and for how long it may wait under that limit. */
   record RetryLimit(int records, long millis) {}
 
@@ -569,13 +572,13 @@ final class QueueSession implements RecordSource<Delivery>, Session {
 
   @Override
   public void retry(List<Delivery> deliveries, Failure failure) {
-    noteFailure(deliveries.get(0), failure.reason());
+    noteFailure(deliveries.get(0), failure.status());
     settleByDefault(deliveries, Settler.failure(SettleAction.SETTLE_RETRY, failure.reason(), ""));
   }
 
   @Override
   public void defer(List<Delivery> deliveries, Failure failure, long delayNanos) {
-    noteFailure(deliveries.get(0), failure.reason());
+    noteFailure(deliveries.get(0), failure.status());
     settleByDefault(deliveries, Settler.releaseAfter(TimeUnit.NANOSECONDS.toMillis(delayNanos)));
   }
 
@@ -783,7 +786,7 @@ final class QueueSession implements RecordSource<Delivery>, Session {
     failing.values().removeIf(each -> now - each.lastNanos > FAILURE_MEMORY_NANOS);
     return Stream.concat(
         failing.values().stream()
-            .filter(each -> each.lastNanos - each.work.sinceNanos() >= FAILURE_MEMORY_NANOS / 4)
+            .filter(each -> each.lastNanos - each.work.sinceNanos() >= MIN_FAILING_NANOS)
             .map(Failing::work),
         taken.stream().map(delivery -> delivery.unfinished(delivery.sinceNanos, null)));
   }
@@ -806,7 +809,7 @@ final class QueueSession implements RecordSource<Delivery>, Session {
         .or(() -> lock.get(monitor::stalls).stream().findFirst().map(Stall::reason));
   }
 
-  Optional<MillraceException> lastError() {
+  private Optional<MillraceException> lastError() {
     return lock.get(
         () ->
             receiver == null || lookupError != null

@@ -25,8 +25,6 @@ import org.slf4j.helpers.NOPLogger;
 /** A backlog in a group's key queues, with the default failure policy and without a cluster. */
 public final class ModelSource implements RecordSource<ModelSource.Item> {
 
-  private static final Backoff BACKOFF = new Backoff(100, 5_000);
-
   /** A record that is known by its offset. */
   public static final class Item extends HeldRecord {
     public final int id;
@@ -50,6 +48,8 @@ public final class ModelSource implements RecordSource<ModelSource.Item> {
   public final List<Integer> stored = new ArrayList<>();
   public final List<Integer> dead = new ArrayList<>();
   public long attemptsUsed;
+  public int maxAttempts = 16;
+  public Backoff backoff = new Backoff(100, 5_000);
 
   private final KeyQueues<Item> queues = new KeyQueues<>(new FairQueue<>(), item -> "t-0");
   private final Map<Integer, Integer> lastOfKey = new HashMap<>();
@@ -91,7 +91,7 @@ public final class ModelSource implements RecordSource<ModelSource.Item> {
 
   @Override
   public int maxAttempts() {
-    return 16;
+    return maxAttempts;
   }
 
   @Override
@@ -114,7 +114,7 @@ public final class ModelSource implements RecordSource<ModelSource.Item> {
   public void retry(List<Item> items, Failure failure) {
     attemptsUsed += items.size();
     int failures = items.stream().mapToInt(item -> item.failures).max().orElseThrow();
-    defer(items, failure, BACKOFF.nanos(failures - 1, engine.random));
+    defer(items, failure, backoff.nanos(failures - 1, engine.random));
   }
 
   @Override

@@ -10,6 +10,7 @@ import io.millrace.client.consumer.FailureKind;
 import io.millrace.client.errors.UnavailableException;
 import io.millrace.client.internal.dispatch.ModelSource;
 import io.millrace.client.internal.dispatch.ModelSource.Item;
+import io.millrace.client.internal.util.Backoff;
 import io.millrace.client.internal.util.Ticks;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -77,6 +78,7 @@ class EngineScenariosTest {
     double failingCallSeconds = 0.002;
     double horizonSeconds = 3_600;
     Throwable cause = CAUSE;
+    boolean hasQueueDefaults;
 
     ModelSource source;
     final List<Integer> callSizes = new ArrayList<>();
@@ -97,6 +99,10 @@ class EngineScenariosTest {
 
     Run run() {
       source = new ModelSource(records, keys, () -> now, SEED);
+      if (hasQueueDefaults) {
+        source.maxAttempts = 7;
+        source.backoff = new Backoff(1_000, 300_000);
+      }
       Engine<Item> engine = source.engine;
       while (seconds() < horizonSeconds) {
         List<Item> taken = busy < workers ? engine.take(batch) : List.of();
@@ -256,12 +262,12 @@ class EngineScenariosTest {
           50000, 500, 8, 5, 5, 0.02, UNKNOWN, 60
           1000, 1, 1, 20, 20, 0.002, UNAVAILABLE, 60
           20000, 1, 8, 20, 20, 0.002, UNAVAILABLE, 1100
-          1000, 1, 1, 5, 1, 0.002, UNAVAILABLE, 400
+          1000, 1, 1, 5, 1, 0.002, UNAVAILABLE, 450
           10000, 500, 1, 2, 1, 0.0002, UNAVAILABLE, 50
           10000, 500, 8, 2, 1, 0.0002, UNAVAILABLE, 50
           50000, 500, 1, 5, 5, 0.02, UNAVAILABLE, 60
           50000, 500, 8, 5, 5, 0.02, UNAVAILABLE, 60
-          10000, 500, 1, 2, 1, 0.0002, POSTPONED, 110
+          10000, 500, 1, 2, 1, 0.0002, POSTPONED, 60
           """)
   void rateLimitDeadLettersNothing(
       int records,
@@ -287,25 +293,57 @@ class EngineScenariosTest {
   }
 
   @ParameterizedTest
-  @CsvSource({
-    "1, 20000, 20000",
-    "500, 20000, 20000",
-    "1, 100, 20000",
-    "500, 100, 20000",
-    "1, 20000, 1000"
-  })
-  void recordThatAloneClaimsUnavailableEndsAsAnOrdinaryFailure(int batch, int keys, int period) {
-    IntPredicate isBad = id -> id % period == 7;
-    Run run = new Run(batch, badRecords(isBad, UNAVAILABLE));
-    run.keys = keys;
-    run.run().assertDeadLettersAre(isBad);
+  @CsvSource({"2000, 1, 20, 20", "2000, 1, 2, 1", "100000, 500, 2, 1"})
+  void rateLimitDoesNotUseUpTheFewAttemptsOfAQueue(
+      int records, int batch, int perSecond, int burst) {
+    Run run = new Run(batch, rateLimit(perSecond, burst, UNKNOWN));
+    run.records = run.keys = records;
+    run.hasQueueDefaults = true;
+
+    run.run().assertDeadLettersAre(id -> false);
+    assertThat(run.seconds()).isLessThan(60 + 3.0 * records / batch / perSecond);
   }
 
   @ParameterizedTest
-  @ValueSource(ints = {100, RECORDS})
-  void outageIsBelievedAlthoughTheHandlerSkipsAQuarterOfTheRecords(int keys) {
+  @CsvSource(
+      textBlock =
+          """
+          # batch, keys, period, seconds until all good records are stored
+          1, 20000, 20000, 6
+          1, 20000, 100, 6
+          1, 20000, 20, 7
+          1, 100, 20000, 70
+          500, 20000, 20000, 20
+          500, 100, 20000, 80
+          500, 20000, 100, 200
+          """)
+  void recordThatKeepsClaimingUnavailableEndsAsAnOrdinaryFailure(
+      int batch, int keys, int period, int seconds) {
+    IntPredicate isBad = id -> id % period == 7;
+    Run run = new Run(batch, badRecords(isBad, UNAVAILABLE));
+    run.keys = keys;
+
+    run.run().assertDeadLettersAre(isBad);
+    assertThat(run.lastStoredSeconds).isLessThan(seconds);
+  }
+
+  @Test
+  void runOfFalseClaimsCostsOneTrialEach() {
+    Run run = new Run(1, badRecords(id -> id < 10, UNAVAILABLE));
+    run.workers = 1;
+
+    run.run().assertDeadLettersAre(id -> id < 10);
+    assertThat(run.lastStoredSeconds).isLessThan(40 + 35);
+  }
+
+  /** So many of 20 records need the dependency. The handler finishes the others without it. */
+  @ParameterizedTest
+  @CsvSource({"100, 15", "20000, 15", "100, 1"})
+  void partialOutageUsesNoAttempt(int keys, int affected) {
     Run run =
-        new Run(1, (now, call) -> now < 900 && call.get(0).id % 397 % 4 != 0 ? UNAVAILABLE : null);
+        new Run(
+            1,
+            (now, call) -> now < 900 && call.get(0).id % 397 % 20 < affected ? UNAVAILABLE : null);
     run.keys = keys;
 
     run.run().assertDeadLettersAre(id -> false);
