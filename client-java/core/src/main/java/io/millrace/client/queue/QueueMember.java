@@ -1,6 +1,7 @@
 package io.millrace.client.queue;
 
 import io.millrace.client.consumer.ConsumerStats;
+import io.millrace.common.MillraceException;
 import java.time.Duration;
 import java.util.Optional;
 
@@ -14,11 +15,14 @@ public interface QueueMember extends AutoCloseable {
   ConsumerStats stats();
 
   /**
-   * Describes the error that currently prevents receiving from a leader, or a stall: a dependency
-   * is unavailable, or the unfinished work of a partition is older than 20 seconds or a longer
-   * handler timeout. The format may change.
+   * Describes the {@link #lastError}, or a stall: a dependency is unavailable, or the unfinished
+   * work of a partition is older than 20 seconds or a longer handler timeout. The format may
+   * change.
    */
   Optional<String> problem();
+
+  /** Returns the error that currently prevents receiving from a leader and is being retried. */
+  Optional<MillraceException> lastError();
 
   /** Calls {@link #close(Duration)} with a timeout of 30 seconds. */
   @Override

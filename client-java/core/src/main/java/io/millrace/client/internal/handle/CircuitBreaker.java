@@ -55,7 +55,7 @@ public final class CircuitBreaker {
    * After so many refused trials, which take about 45 s, a trial is a single record. Otherwise, one
    * false claim would stop a consumer forever if its batch holds a record of every key.
    */
-  private static final int BATCH_TRIALS = 16;
+  private static final int BATCH_TRIALS = 13;
 
   /** How long an outage counts as partial after the last sign of that. */
   private static final long PARTIAL_NANOS = TimeUnit.SECONDS.toNanos(40);

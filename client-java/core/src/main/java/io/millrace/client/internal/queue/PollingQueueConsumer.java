@@ -12,6 +12,7 @@ import io.millrace.client.internal.util.Ticks;
 import io.millrace.client.queue.QueueConsumer;
 import io.millrace.client.queue.QueueConsumerConfig;
 import io.millrace.client.queue.QueueRecord;
+import io.millrace.common.MillraceException;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
@@ -134,6 +135,11 @@ public final class PollingQueueConsumer<K, V> implements QueueConsumer<K, V>, St
           woken = true;
           available.signal();
         });
+  }
+
+  @Override
+  public Optional<MillraceException> lastError() {
+    return session.lastError();
   }
 
   @Override

@@ -809,7 +809,7 @@ final class QueueSession implements RecordSource<Delivery>, Session {
         .or(() -> lock.get(monitor::stalls).stream().findFirst().map(Stall::reason));
   }
 
-  private Optional<MillraceException> lastError() {
+  Optional<MillraceException> lastError() {
     return lock.get(
         () ->
             receiver == null || lookupError != null

@@ -9,6 +9,7 @@ import io.millrace.client.internal.util.StagedClose;
 import io.millrace.client.queue.QueueConsumerConfig;
 import io.millrace.client.queue.QueueRecord;
 import io.millrace.client.queue.QueueSubscription;
+import io.millrace.common.MillraceException;
 import java.io.IOException;
 import java.time.Duration;
 import java.util.List;
@@ -111,5 +112,10 @@ public final class QueueWorkers<K, V> extends Workers<Delivery, QueueRecord<K, V
   @Override
   public Optional<String> problem() {
     return session.problem();
+  }
+
+  @Override
+  public Optional<MillraceException> lastError() {
+    return session.lastError();
   }
 }

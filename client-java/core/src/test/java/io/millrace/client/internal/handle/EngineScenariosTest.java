@@ -315,7 +315,7 @@ class EngineScenariosTest {
           1, 100, 20000, 70
           500, 20000, 20000, 20
           500, 100, 20000, 80
-          500, 20000, 100, 200
+          500, 20000, 100, 240
           """)
   void recordThatKeepsClaimingUnavailableEndsAsAnOrdinaryFailure(
       int batch, int keys, int period, int seconds) {
