@@ -52,6 +52,7 @@ final class FinalActions {
 
   /** Calls {@code onDone} under the lock when the next record with the same key may run. */
   void apply(PendingRecord record, Failure failure, Runnable onDone) {
+    record.givenUp = true;
     String summary = Engine.describe(record, Math.max(1, record.failures));
     switch (config.failurePolicy().finalAction()) {
       case DEAD_LETTER -> deadLetter(record, failure, onDone);

@@ -253,7 +253,7 @@ final class GroupSource implements RecordSource<PendingRecord> {
     onReady.run();
   }
 
-  /** A record that keeps failing counts only since its partition has last finished another. */
+  /** A record that keeps failing counts only since the last success in its partition. */
   @Override
   public Stream<Unfinished> unfinished() {
     Stream<Unfinished> failing =
@@ -263,7 +263,7 @@ final class GroupSource implements RecordSource<PendingRecord> {
             .map(
                 record ->
                     record.unfinished(
-                        Math.max(record.failingSinceNanos, record.partition().finishedNanos),
+                        Math.max(record.failingSinceNanos, record.partition().succeededNanos),
                         record.partition().lastFailure));
     Stream<Unfinished> running =
         Stream.of(queues.runningHeads(), session.awaitingAck(), lastPoll.stream())

@@ -132,8 +132,8 @@ public final class AssignedPartition {
   /** Whether the partition gets no more records until some are acknowledged. */
   boolean outOfCredit;
 
-  /** When a record was last acknowledged. */
-  public long finishedNanos;
+  /** When a record has last succeeded. */
+  public long succeededNanos;
 
   /** The {@code Failure.status()} of the record that was last retried. */
   public String lastFailure = "";

@@ -27,6 +27,9 @@ public final class PendingRecord extends HeldRecord {
   /** When the record first failed or was deferred, or {@link Ticks#NEVER}. */
   public long failingSinceNanos = Ticks.NEVER;
 
+  /** Whether the record gets its final action, which is not a success for the stall monitor. */
+  public boolean givenUp;
+
   private final AssignedPartition partition;
   private ConsumerRecord<byte[], byte[]> record;
 

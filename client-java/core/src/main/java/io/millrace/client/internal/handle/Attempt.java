@@ -164,18 +164,22 @@ final class Attempt<T extends HeldRecord> {
   }
 
   /**
-   * Chooses a record that is the first of its key, and if possible has not failed alone. The choice
-   * is random, because bad records often come in runs.
+   * Chooses a record that is the first of its key, and has failed least often. The choice is
+   * random, because bad records often come in runs.
    */
   private void probe(List<T> batch) {
     Set<Object> keys = new HashSet<>();
     List<T> heads = batch.stream().filter(record -> keys.add(record.orderingKey)).toList();
-    List<T> untried = heads.stream().filter(record -> !record.failedAlone).toList();
-    List<T> candidates = untried.isEmpty() ? heads : untried;
+    int fewest = heads.stream().mapToInt(Attempt::suspicion).min().orElseThrow();
+    List<T> candidates = heads.stream().filter(record -> suspicion(record) == fewest).toList();
     T probe = candidates.get(engine.random.nextInt(candidates.size()));
     parts.push(batch.stream().filter(record -> record != probe).toList());
     parts.push(List.of(probe));
     probing = true;
+  }
+
+  private static int suspicion(HeldRecord record) {
+    return record.failures + (record.failedAlone ? 1 : 0);
   }
 
   private List<T> withoutStoppedKeys(List<T> part) {

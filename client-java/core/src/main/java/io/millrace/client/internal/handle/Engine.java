@@ -31,9 +31,10 @@ public final class Engine<T extends HeldRecord> {
   /**
    * A record uses its last attempts only if it fails alone, and while the retries of others do not
    * succeed either. Otherwise, a rate limit would dead-letter the good records that it happens to
-   * refuse a few times in a row.
+   * refuse a few times in a row. A queue delivers the very last attempt alone, so with fewer than
+   * three, one failed probe would doom a record in a long outage.
    */
-  private static final int LAST_ATTEMPTS = 2;
+  private static final int LAST_ATTEMPTS = 3;
 
   /** How long the success of a retry shows that failures pass. */
   private static final long PASSING_NANOS = TimeUnit.SECONDS.toNanos(15);

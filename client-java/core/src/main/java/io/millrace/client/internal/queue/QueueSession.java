@@ -646,7 +646,9 @@ final class QueueSession implements RecordSource<Delivery>, Session {
     counters.handled += acked ? 1 : 0;
     counters.deadLetters += dead ? 1 : 0;
     counters.failed += rejected || retried ? 1 : 0;
-    if (acked || dead) {
+    // A dead letter ends the failures only if no other record has failed since its last attempt.
+    Failing latest = failing.get(delivery.record.partition());
+    if (acked || (dead && latest != null && latest.work.offset() == delivery.record.offset())) {
       failing.remove(delivery.record.partition());
     }
     if (acked && polled) {

@@ -49,6 +49,7 @@ public final class ModelSource implements RecordSource<ModelSource.Item> {
   public final List<Integer> dead = new ArrayList<>();
   public long attemptsUsed;
   public int maxAttempts = 16;
+  public boolean lastAttemptAlone;
   public Backoff backoff = new Backoff(100, 5_000);
 
   private final KeyQueues<Item> queues = new KeyQueues<>(new FairQueue<>(), item -> "t-0");
@@ -72,6 +73,14 @@ public final class ModelSource implements RecordSource<ModelSource.Item> {
     long now = engine.clock.getAsLong();
     List<Item> batch = queues.takeBatch(max, queues.hasReady(), now >= retryDueNanos(), now);
     batch.sort(Comparator.comparingInt(item -> item.id));
+    if (lastAttemptAlone && batch.size() > 1) {
+      for (Item item : batch) {
+        if (item.failures == maxAttempts - 1) {
+          release(batch.stream().filter(other -> other != item).toList());
+          return List.of(item);
+        }
+      }
+    }
     return batch;
   }
 

@@ -29,7 +29,7 @@ import org.junit.jupiter.params.provider.ValueSource;
  * has a backlog of 20,000 records, eight workers and calls of 2 ms, unless it says otherwise. The
  * seed is {@code -Dmillrace.seed}.
  */
-class EngineScenariosTest {
+class EngineScenariosIT {
 
   private static final long SEED = Long.getLong("millrace.seed", 0);
   private static final int RECORDS = 20_000;
@@ -101,6 +101,7 @@ class EngineScenariosTest {
       source = new ModelSource(records, keys, () -> now, SEED);
       if (hasQueueDefaults) {
         source.maxAttempts = 7;
+        source.lastAttemptAlone = true;
         source.backoff = new Backoff(1_000, 300_000);
       }
       Engine<Item> engine = source.engine;
@@ -290,6 +291,15 @@ class EngineScenariosTest {
       assertThat(run.source.attemptsUsed).isZero();
       assertThat(run.callSizes).containsOnly(batch);
     }
+  }
+
+  @ParameterizedTest
+  @ValueSource(ints = {1, 500})
+  void longOutageDoesNotUseUpTheFewAttemptsOfAQueue(int batch) {
+    Run run = new Run(batch, outage(180, UNKNOWN));
+    run.hasQueueDefaults = true;
+
+    run.run().assertDeadLettersAre(id -> false);
   }
 
   @ParameterizedTest
