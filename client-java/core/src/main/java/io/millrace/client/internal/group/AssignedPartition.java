@@ -132,7 +132,7 @@ public final class AssignedPartition {
   /** Whether the partition gets no more records until some are acknowledged. */
   boolean outOfCredit;
 
-  /** When a record has last succeeded. */
+  /** When a record has last succeeded while others waited for a retry. */
   public long succeededNanos;
 
   /** The {@code Failure.status()} of the record that was last retried. */

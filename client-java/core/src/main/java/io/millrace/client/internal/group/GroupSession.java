@@ -556,7 +556,9 @@ public final class GroupSession implements Session {
       }
       if (i + 1 == records.size() || records.get(i + 1).partition() != partition) {
         partition.releaseCredit(credit, bytes);
-        partition.succeededNanos = records.get(i).givenUp ? partition.succeededNanos : Ticks.now();
+        if (partition.parkedRecords > 0 && !records.get(i).givenUp) {
+          partition.succeededNanos = Ticks.now();
+        }
         commits.onProgress(partition);
         credit = 0;
         bytes = 0;

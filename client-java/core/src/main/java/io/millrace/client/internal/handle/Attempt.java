@@ -1,6 +1,7 @@
 package io.millrace.client.internal.handle;
 
 import io.millrace.client.consumer.FailureKind;
+import io.millrace.client.internal.util.Ticks;
 import java.util.ArrayDeque;
 import java.util.ArrayList;
 import java.util.Deque;
@@ -38,7 +39,7 @@ final class Attempt<T extends HeldRecord> {
   final List<T> records;
 
   private final Engine<T> engine;
-  private final long startedNanos;
+  private long startedNanos = Ticks.NEVER;
 
   /** The parts that have no result yet, in order. The first one is the current call. */
   private final Deque<List<T>> parts = new ArrayDeque<>(1);
@@ -54,7 +55,6 @@ final class Attempt<T extends HeldRecord> {
   Attempt(Engine<T> engine, List<T> records) {
     this.engine = engine;
     this.records = records;
-    this.startedNanos = engine.clock.getAsLong();
     parts.add(records);
   }
 
@@ -72,11 +72,12 @@ final class Attempt<T extends HeldRecord> {
         }
         awaitingResult = true;
         engine.callStarted(part);
+        startedNanos = Math.min(startedNanos, part.get(0).startedNanos);
         return part;
       }
     }
     parts.forEach(part -> engine.source.release(stopKeys(part)));
-    engine.source.workerFinished(records, engine.clock.getAsLong() - startedNanos);
+    engine.source.workerFinished(records, Math.max(0, engine.clock.getAsLong() - startedNanos));
     return List.of();
   }
 
