@@ -48,9 +48,11 @@ public final class HandlerSubscription<K, V> extends AbstractGroupMember<K, V>
   private @Nullable Stall pause;
 
   private final class GroupWorkers extends Workers<PendingRecord, ConsumerRecord<K, V>> {
+    private final boolean takesBatches;
 
     GroupWorkers(ClientContext context, Settings settings, Handler<ConsumerRecord<K, V>> handler) {
       super(context, HandlerSubscription.this.session, source.engine, settings, handler);
+      this.takesBatches = handler.takesBatches();
     }
 
     @Override
@@ -61,8 +63,9 @@ public final class HandlerSubscription<K, V> extends AbstractGroupMember<K, V>
 
     @Override
     protected void setIdleWorkers(int count) {
-      if (busy != (count == 0)) {
-        busy = count == 0;
+      // A worker that is between two records is not idle, but one that waits for a full batch is.
+      if (busy != (count == 0 || (!takesBatches && source.hasNewRecords()))) {
+        busy = !busy;
         session.fetcher().setWorkersBusy(busy);
         workerIdle.signal();
       }
