@@ -12,6 +12,7 @@ import io.millrace.client.fake.FakeCluster;
 import io.millrace.client.fake.Fault;
 import io.millrace.client.producer.Producer;
 import io.millrace.client.producer.ProducerConfig;
+import io.millrace.client.producer.ProducerRecord;
 import io.millrace.client.producer.RecordMetadata;
 import io.millrace.common.ErrorCode;
 import io.millrace.common.MillraceException;
@@ -25,6 +26,7 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicInteger;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.params.ParameterizedTest;
@@ -420,6 +422,46 @@ class ProducerFaultTest extends ProducerFixture {
       get(producer.send(to("two", 0, "b")));
     }
     assertThat(stuck).isNotDone();
+  }
+
+  /** Creates a topic whose partition 0 is on a broker that does not respond to records. */
+  private Producer<byte[], byte[]> besideASilentBroker(ProducerConfig.Builder config) {
+    cluster.createTopic("two", 2);
+    cluster.moveLeader("two", 0, 1);
+    cluster.moveLeader("two", 1, 2);
+    Producer<byte[], byte[]> producer = client.producer(config.build());
+    get(producer.send(to("two", 0, "a")));
+    cluster.script(
+        (broker, kind, request) ->
+            broker.id() == 1 && kind == ApiKind.PRODUCE ? new Fault.Silence(false) : Fault.NONE);
+    return producer;
+  }
+
+  @Test
+  void stalledPartitionLeavesBufferSpaceToTheOthers() {
+    var producer = besideASilentBroker(ProducerConfig.builder().bufferBytes(1 << 20));
+    int accepted = 0;
+    while (!producer.trySend(to("two", 0, "x".repeat(1_000))).isCompletedExceptionally()) {
+      accepted++;
+    }
+
+    assertThat(accepted).isGreaterThan(400);
+    get(producer.trySend(to("two", 1, "x".repeat(1_000))));
+  }
+
+  @Test
+  void recordsWithoutAKeyAvoidAStalledPartition() {
+    var producer = besideASilentBroker(ProducerConfig.builder().linger(Duration.ZERO));
+    var inARow = new AtomicInteger();
+
+    await()
+        .pollInterval(Duration.ofMillis(1))
+        .until(
+            () -> {
+              var ack = producer.send(ProducerRecord.of("two", new byte[1]));
+              boolean acked = ack.copy().completeOnTimeout(null, 1, TimeUnit.SECONDS).get() != null;
+              return inARow.updateAndGet(count -> acked ? count + 1 : 0) > 40;
+            });
   }
 
   @Test

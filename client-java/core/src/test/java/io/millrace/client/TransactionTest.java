@@ -75,6 +75,16 @@ class TransactionTest extends ConsumerFixture {
     return client.transactionalProducer("id", config.build(), Serdes.bytes(), Serdes.bytes());
   }
 
+  @Test
+  void transactionDoesNotWaitForAMissingTopic() {
+    Duration hour = Duration.ofHours(1);
+    var patient = producer(ProducerConfig.builder().maxBlock(hour).deliveryTimeout(hour));
+
+    assertThatThrownBy(() -> patient.transact(tx -> tx.send(Records.to("typo", 0, "a"))))
+        .isInstanceOf(TransactionAbortedException.class)
+        .hasMessageContaining("'typo' does not exist");
+  }
+
   private void send(String value) {
     producer.transact(tx -> tx.send(to("t", 0, value)));
   }

@@ -155,8 +155,18 @@ final class BatchScheduler {
     }
     for (int i = 0; i < active.size(); i++) {
       next = Math.min(next, nextTime(active.get(i), now));
+      next = Math.min(next, updateStalled(active.get(i), now));
     }
     return next;
+  }
+
+  /** Marks a queue whose oldest batch is overdue. Returns when that may happen next. */
+  private long updateStalled(PartitionQueue queue, long now) {
+    long oldest = Math.min(queue.state.oldestNanos(), queue.oldestNanos());
+    long overdue =
+        oldest == Ticks.NEVER ? oldest : oldest + config.linger().toNanos() + STALL_NANOS;
+    queue.stalled = now >= overdue;
+    return queue.stalled ? Ticks.NEVER : overdue;
   }
 
   /** Returns the brokers whose partial batches should be sent now. */
@@ -215,10 +225,8 @@ final class BatchScheduler {
 
       int leader = leader(queue);
       if (metadata.view().broker(leader) != null) {
-        queue
-            .state
-            .inFlightElsewhere(leader, now - STALL_NANOS)
-            .forEach(batch -> outcomes.leaderMoved(batch, leader));
+        // The newer batches move too. Nothing is sent again until all attempts have ended.
+        queue.state.inFlightElsewhere(leader).forEach(batch -> outcomes.leaderMoved(batch, leader));
       }
     }
     return next;

@@ -39,6 +39,14 @@ final class MemoryBudget {
         && used.getAndUpdate(now -> now < limit ? now + bytes : now) < limit;
   }
 
+  /**
+   * Returns whether only the last eighth is free. That is left to the partitions that keep up, so
+   * that one which cannot send does not block the sends to all others.
+   */
+  boolean isNearlyFull() {
+    return used.get() >= limit - limit / 8;
+  }
+
   boolean waitsForCallbacks() {
     return awaitingCallbacks.get() / 2 > limit && !callbacks.onCallbackThread();
   }

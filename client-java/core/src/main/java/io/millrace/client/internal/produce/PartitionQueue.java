@@ -69,6 +69,9 @@ final class PartitionQueue {
 
   final SequenceState state = new SequenceState(this);
 
+  /** Whether the oldest unacknowledged batch is overdue. Set by the sender thread. */
+  volatile boolean stalled;
+
   /**
    * @param onActive called under this queue's lock when an idle queue receives a batch
    */
@@ -130,6 +133,10 @@ final class PartitionQueue {
       return AppendResult.RETIRED;
     }
     long timestamp = record.timestampMillis() == null ? nowMillis : record.timestampMillis();
+    // A fast producer fills the buffer before a stall shows, so a waiting batch counts too.
+    if (!force && (stalled || batches.size() > 1) && budget.isNearlyFull()) {
+      return AppendResult.NO_MEMORY;
+    }
     ProducerBatch last = batches.peekLast();
     boolean closedOne = false;
     if (last != null && !last.closed) {
@@ -185,6 +192,7 @@ final class PartitionQueue {
       return false;
     }
     registered = false;
+    stalled = false;
     return true;
   }
 

@@ -215,7 +215,7 @@ final class RecordAppender {
     } else if (routingKey != null) {
       partition = Murmur2.partition(routingKey, count);
     } else {
-      partition = route.sticky(leaders(resolved));
+      partition = route.sticky(leaders(resolved), resolved.queues());
     }
     boolean mayCreateBatch = !sticky;
     while (true) {
@@ -238,11 +238,11 @@ final class RecordAppender {
         }
         case NEEDS_BATCH_CLOSED_ONE -> {
           sender.wake();
-          partition = route.nextSticky(partition, leaders(resolved));
+          partition = route.nextSticky(partition, leaders(resolved), resolved.queues());
           mayCreateBatch = true;
         }
         case NEEDS_BATCH -> {
-          partition = route.nextSticky(partition, leaders(resolved));
+          partition = route.nextSticky(partition, leaders(resolved), resolved.queues());
           mayCreateBatch = true;
         }
         case NO_MEMORY -> throw bufferFull();

@@ -128,14 +128,18 @@ final class RouteResolver {
     }
   }
 
-  /** Fails the records that have waited for maxBlock, not counting the time to reach a broker. */
+  /**
+   * Fails the records that have waited for maxBlock, not counting the time to reach a broker. A
+   * transaction does not wait, because it holds back the readers of its other topics.
+   */
   private void expireMissing(TopicRoute route, long now, MillraceException error) {
     if (route.missingSinceNanos == Ticks.NEVER) {
       route.missingSinceNanos = now;
       budget.wakeWaiters(); // A callback does not wait for the space of a missing topic.
     }
     long timeout = config.deliveryTimeout().toNanos();
-    long maxBlock = TimeUnit.NANOSECONDS.convert(config.maxBlock());
+    long maxBlock =
+        sender.transaction() != null ? 0 : TimeUnit.NANOSECONDS.convert(config.maxBlock());
     if (now - route.missingSinceNanos >= maxBlock) {
       timeout = Math.min(timeout, maxBlock);
     }

@@ -318,14 +318,12 @@ final class SequenceState {
     return Ticks.NEVER;
   }
 
-  /**
-   * Returns the batches in flight to a broker other than the leader since before the given time.
-   */
-  List<ProducerBatch> inFlightElsewhere(int leader, long sentBeforeNanos) {
+  /** Returns the batches in flight to a broker other than the leader. */
+  List<ProducerBatch> inFlightElsewhere(int leader) {
     List<ProducerBatch> elsewhere = List.of();
     for (ProducerBatch batch : unresolved) {
       ProduceAttempt attempt = batch.attempt;
-      if (attempt != null && attempt.broker != leader && attempt.sentNanos < sentBeforeNanos) {
+      if (attempt != null && attempt.broker != leader) {
         if (elsewhere.isEmpty()) {
           elsewhere = new ArrayList<>();
         }

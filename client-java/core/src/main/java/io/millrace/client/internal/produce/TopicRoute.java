@@ -253,31 +253,42 @@ final class TopicRoute {
     return left;
   }
 
-  /** Returns the current partition for records without a key (KIP-480). */
-  int sticky(TopicView now) {
+  /**
+   * Returns the current partition for records without a key (KIP-480). A stalled one is left at
+   * once, because its open batch would otherwise collect all records until it is full.
+   */
+  int sticky(TopicView now, PartitionQueue[] queues) {
     int current = sticky;
-    return current >= 0 && current < now.partitions() ? current : nextSticky(current, now);
+    if (current < 0 || current >= queues.length) {
+      return nextSticky(current, now, queues);
+    }
+    return queues[current].stalled && healthyFrom(current, now, queues) >= 0
+        ? nextSticky(current, now, queues)
+        : current;
   }
 
   /**
-   * Switches to the next partition, preferably one with a leader.
+   * Switches to the next partition, preferably one that has a leader and is not stalled.
    *
    * @param from the partition that the caller used; only the first of several callers switches
    */
-  synchronized int nextSticky(int from, TopicView now) {
-    if (sticky != from) {
-      return sticky;
+  synchronized int nextSticky(int from, TopicView now, PartitionQueue[] queues) {
+    if (sticky == from) {
+      int start = from >= 0 ? from + 1 : ThreadLocalRandom.current().nextInt(queues.length);
+      int healthy = healthyFrom(start, now, queues);
+      sticky = healthy >= 0 ? healthy : start % queues.length;
     }
-    int count = now.partitions();
-    int start = from >= 0 ? from + 1 : ThreadLocalRandom.current().nextInt(count);
-    for (int i = 0; i < count; i++) {
-      int candidate = (start + i) % count;
-      if (now.leader(candidate) != TopicView.NO_LEADER) {
-        sticky = candidate;
+    return sticky;
+  }
+
+  /** Returns the first partition from {@code start} on that can take records, or -1. */
+  private static int healthyFrom(int start, TopicView now, PartitionQueue[] queues) {
+    for (int i = 0; i < queues.length; i++) {
+      int candidate = (start + i) % queues.length;
+      if (!queues[candidate].stalled && now.leader(candidate) != TopicView.NO_LEADER) {
         return candidate;
       }
     }
-    sticky = start % count;
-    return sticky;
+    return -1;
   }
 }
