@@ -128,7 +128,7 @@ final class Caller implements Scope {
 
   /**
    * Also returns the queue's name and topic. Its id, if known, is the metadata index of its
-   * creation.
+   * creation, and the request needs no newer metadata than that.
    */
   QueueInfo requireQueue(
       Permission permission,
@@ -136,7 +136,7 @@ final class Caller implements Scope {
       io.millrace.protocol.message.RequestContext context,
       long id) {
     require(permission, QueueNames.groupOf(name));
-    if (state.index() < Math.max(context.getMetadataIndex(), id)) {
+    if (state.index() < (id != 0 ? id : context.getMetadataIndex())) {
       throw new RejectedException(ErrorCode.NOT_READY, "The broker is loading metadata");
     }
     String topic =

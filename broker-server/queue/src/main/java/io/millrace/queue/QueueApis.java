@@ -548,7 +548,9 @@ public record QueueApis(
 
   /** Looks up the queue that a request names. An id of 0 matches any. */
   private QueueInfo queue(long metadataIndex, String name, long id) {
-    QueueInfo queue = Queues.require(metadata(Math.max(metadataIndex, id)), name);
+    // An id is the index of the queue's creation. A broker that has applied that can serve the
+    // queue's workers, although they have seen newer metadata elsewhere.
+    QueueInfo queue = Queues.require(metadata(id != 0 ? id : metadataIndex), name);
     if (id != 0 && id != queue.getId()) {
       throw new RejectedException(
           ErrorCode.UNKNOWN_QUEUE, "queue %s was deleted and created again", name);

@@ -25,11 +25,15 @@ import io.millrace.client.queue.QueueConsumer;
 import io.millrace.client.queue.QueueConsumerConfig;
 import io.millrace.client.queue.QueueRecord;
 import io.millrace.client.serialization.Serdes;
+import io.millrace.cluster.groups.GroupWire;
 import io.millrace.common.Compression;
 import io.millrace.common.ErrorCode;
 import io.millrace.common.TopicPartition;
 import io.millrace.embedded.ClusterFixture;
+import io.millrace.protocol.frame.ApiKind;
 import io.millrace.protocol.message.QueueReceiveRequest;
+import io.millrace.protocol.message.QueueSettleRequest;
+import io.millrace.protocol.message.RequestContext;
 import io.millrace.queue.QueueApis;
 import io.millrace.queue.QueueExtension;
 import io.millrace.queue.engine.Received;
@@ -43,6 +47,7 @@ import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Base64;
 import java.util.List;
+import java.util.Objects;
 import java.util.Random;
 import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
@@ -186,6 +191,28 @@ class QueueBrokerIT {
       loading.set(false);
     }
     cluster.moveLeader(name, 0, follower);
+  }
+
+  @Test
+  void workerThatHasSeenNewerMetadataIsServed() throws IOException {
+    create(queue());
+    int leader = cluster.leaderOf(name, 0);
+    var services = BrokerInternals.servicesOf(cluster.broker(leader));
+    var definition =
+        await()
+            .until(
+                () -> QueueApis.definitions(services.metadata().state()).get(name),
+                Objects::nonNull);
+    var request =
+        QueueSettleRequest.newBuilder()
+            .setContext(RequestContext.newBuilder().setMetadataIndex(Long.MAX_VALUE))
+            .setQueue(name)
+            .setQueueId(definition.getId())
+            .build();
+
+    try (var wire = new GroupWire(cluster)) {
+      assertThat(wire.call(leader, ApiKind.QUEUE_SETTLE, request).error().getCode()).isZero();
+    }
   }
 
   @Test
