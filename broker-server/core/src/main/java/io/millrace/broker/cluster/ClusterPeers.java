@@ -115,6 +115,11 @@ public final class ClusterPeers implements BrokerLiveness, AutoCloseable {
     return brokerId == self || network.isConnected(brokerId);
   }
 
+  /** Returns whether a peer is up, as this broker or one of its live peers sees it. */
+  public boolean isUpAnywhere(int brokerId) {
+    return isUp(brokerId) || network.links().relayTo(brokerId) != 0;
+  }
+
   /** Returns whether a peer is connected and responsive. A paused broker keeps its connections. */
   boolean isUp(int brokerId) {
     return upMillis(brokerId) >= 0;

@@ -52,14 +52,17 @@ public final class ReplicationMetrics {
   public void sample() {
     List<Integer> livePeers = new ArrayList<>(peers.all());
     livePeers.removeAll(peers.notUp());
+    // A leader behind a failed link still serves its clients.
+    List<Integer> runningPeers = peers.all().stream().filter(peers::isUpAnywhere).toList();
     for (TopicEntry topic : metadata.state().topics()) {
       for (int partition = 0; partition < topic.partitions().size(); partition++) {
-        sample(topic, partition, livePeers);
+        sample(topic, partition, livePeers, runningPeers);
       }
     }
   }
 
-  private void sample(TopicEntry topic, int partition, List<Integer> livePeers) {
+  private void sample(
+      TopicEntry topic, int partition, List<Integer> livePeers, List<Integer> runningPeers) {
     Tags tags = Tags.of("topic", topic.name());
     Replica replica = replicas.running(new RaftGroupId(topic.id(), partition).raftGroupName());
     if (replica != null) {
@@ -67,7 +70,7 @@ public final class ReplicationMetrics {
     }
     Replica leader = replica != null && replica.isLeader() ? replica : null;
     boolean ledHere = leader != null;
-    boolean ledElsewhere = livePeers.contains(leaders.leader(topic.id(), partition).broker());
+    boolean ledElsewhere = runningPeers.contains(leaders.leader(topic.id(), partition).broker());
     long inSync = leader != null ? 1 + livePeers.stream().filter(leader::canTransferTo).count() : 0;
     led.add(tags, ledHere ? 1 : 0);
     int wanted = topic.existingPartition(partition).voters().size();

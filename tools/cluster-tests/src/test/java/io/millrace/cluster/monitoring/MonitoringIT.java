@@ -239,6 +239,14 @@ class MonitoringIT extends MonitoringTestBase {
     int second = leader % 3 + 1;
     int survivor = second % 3 + 1;
 
+    cluster.blockOneWay(leader, second);
+    cluster.blockOneWay(second, leader);
+    awaitSum("peers_down", "", 2);
+    awaitSum("partitions_under_replicated", "quorum", 1);
+    awaitSum("partitions_leaderless", "quorum", 0);
+    cluster.heal();
+    awaitSum("partitions_under_replicated", "quorum", 0);
+
     cluster.kill(leader);
     awaitSum("partitions_under_replicated", "quorum", 1);
     awaitSum("partitions_leaderless", "quorum", 0);
