@@ -108,7 +108,7 @@ groups:
 
       - alert: MillraceQueueStalled
         expr: |
-          sum by (queue) (millrace_queue_records{state="ready"}) > 0
+          sum by (queue) (millrace_queue_records{state=~"ready|unindexed"}) > 0
           unless sum by (queue) (rate(millrace_queue_acks_total[5m])) > 0
         for: 5m
         labels: {severity: warning}

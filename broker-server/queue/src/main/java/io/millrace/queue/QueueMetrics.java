@@ -42,7 +42,8 @@ public final class QueueMetrics {
   }
 
   private void add(Tags queue, QueuePartitionStats stats) {
-    records.add(queue.and("state", "ready"), stats.getReady() + stats.getUnindexed());
+    records.add(queue.and("state", "ready"), stats.getReady());
+    records.add(queue.and("state", "unindexed"), stats.getUnindexed());
     records.add(queue.and("state", "in_flight"), stats.getInFlight());
     records.add(queue.and("state", "delayed"), stats.getDelayed());
     records.add(queue.and("state", "blocked"), stats.getBlocked());

@@ -89,8 +89,9 @@ export function Groups({ cluster, groups, deadLetters, backlog }) {
 }
 
 /** Explains why the records of a queue, or of one of its partitions, are not finished. */
-function waitReason({ ready, inFlight, delayed, blocked, dead }) {
+function waitReason({ ready, inFlight, delayed, blocked, dead, unindexed }) {
   if (dead) return 'failed records block their keys or await dead-lettering';
+  if (unindexed && !ready) return 'the leader is reading the backlog';
   if (ready) return inFlight ? 'waiting for busy consumers' : 'no consumer holds a lease';
   if (blocked) return 'waiting for earlier records with the same key';
   if (delayed) return 'waiting for a delivery time or a retry';
@@ -107,6 +108,7 @@ const QUEUE_COLUMNS = [
   numberColumn('Delayed', row => row.counts?.delayed),
   numberColumn('Blocked', row => row.counts?.blocked),
   numberColumn('Failed, still queued', row => row.counts?.dead),
+  numberColumn('Not indexed yet', row => row.counts?.unindexed),
   numberColumn('Oldest', row => row.counts?.oldestAge || undefined, duration),
 ];
 

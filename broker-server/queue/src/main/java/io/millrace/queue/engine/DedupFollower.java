@@ -85,7 +85,12 @@ final class DedupFollower {
       return false;
     }
     ids.add(
-        owner.log.scan(queue.getSettings(), ids.end(), end, LongUnaryOperator.identity()),
+        owner.log.scan(
+            queue.getSettings(),
+            ids.end(),
+            end,
+            QueueEngine.STEP_RECORDS,
+            LongUnaryOperator.identity()),
         service.clock.now());
     ids.forgetBelow(state.dedupStart(), QueueEngine.STEP_RECORDS);
     return ids.end() < end;

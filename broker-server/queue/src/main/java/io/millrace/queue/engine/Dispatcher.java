@@ -109,6 +109,7 @@ public final class Dispatcher implements PartitionChooser.Candidate {
   private final QueueThread thread;
   private final QueueLog log;
   private final ChangeBatcher batcher;
+  private final ScanPace pace = new ScanPace();
 
   /** The waiting polls, by what ends their wait. */
   private final Map<Poll.Demand, Set<Poll>> polls = new LinkedHashMap<>();
@@ -339,7 +340,11 @@ public final class Dispatcher implements PartitionChooser.Candidate {
     for (Span span : engine().unindexed(end)) {
       long from = Math.max(span.from(), log.start());
       if (from < span.end() && !indexFull) {
-        engine().index(log.scan(queue.getSettings(), from, span.end(), engine()::nextToIndex));
+        long startMillis = service.clock.monotonicMillis();
+        var records =
+            log.scan(queue.getSettings(), from, span.end(), pace.records(), engine()::nextToIndex);
+        engine().index(records);
+        pace.stepEnded(records.size(), service.clock.monotonicMillis() - startMillis);
         wake.run();
       }
     }

@@ -107,7 +107,7 @@ final class QueueLog implements DedupWindow.Log {
    * @param nextWanted returns the first offset to read, from the given one on
    */
   List<QueueRecord> scan(
-      QueueSettings settings, long from, long end, LongUnaryOperator nextWanted) {
+      QueueSettings settings, long from, long end, int maxRecords, LongUnaryOperator nextWanted) {
     int passes = Math.max(1, QueueDefinitions.patternCount(settings));
     List<QueueRecord> records = new ArrayList<>();
     long bytes = 0;
@@ -120,7 +120,8 @@ final class QueueLog implements DedupWindow.Log {
       while (offset < Math.min(end, batch.header().nextOffset())) {
         records.add(new QueueRecord(record(batch, offset), logTime, aborted));
         bytes += batch.sizeOf(offset);
-        if (bytes >= SCAN_BYTES / passes || records.size() >= QueueEngine.STEP_RECORDS / passes) {
+        if (bytes >= SCAN_BYTES / passes
+            || records.size() >= Math.min(maxRecords, QueueEngine.STEP_RECORDS / passes)) {
           return records;
         }
         offset = nextWanted.applyAsLong(offset + 1);

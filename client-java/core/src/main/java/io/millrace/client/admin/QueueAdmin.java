@@ -14,7 +14,7 @@ import org.jspecify.annotations.Nullable;
  * <pre>{@code
  * QueueAdmin queues = client.admin().queues();
  * queues.create(QueueSpec.of("mailer", "emails")).join();
- * long backlog = queues.describe("mailer").join().counts().ready();
+ * long backlog = queues.describe("mailer").join().counts().unfinished();
  * }</pre>
  *
  * <p>Threading, timeouts and errors are as in {@link Admin}. A name that is not a queue's fails
@@ -128,6 +128,7 @@ public interface QueueAdmin {
    * The current number of records in each {@link RecordState}, followed by totals since the queue
    * was created.
    *
+   * @param unindexed records whose state is not known, because the leader has yet to read them
    * @param oldestAge the age of the oldest unfinished record, or zero
    * @param redelivered deliveries after the first
    * @param expired records that expired without a dead letter
@@ -139,6 +140,7 @@ public interface QueueAdmin {
       long delayed,
       long blocked,
       long dead,
+      long unindexed,
       Duration oldestAge,
       long acked,
       long redelivered,
@@ -151,7 +153,7 @@ public interface QueueAdmin {
 
     /** Returns the number of records that the queue has not finished with. */
     public long unfinished() {
-      return ready + inFlight + delayed + blocked + dead;
+      return ready + inFlight + delayed + blocked + dead + unindexed;
     }
   }
 

@@ -557,7 +557,7 @@ class QueueConsumerIT extends ConsumerTestBase {
     assertFails(
         groups.reset(group, Map.of(partitions(1).get(0), 1L), true), ErrorCode.WRONG_GROUP_TYPE);
     assertFails(groups.delete(group, true), ErrorCode.WRONG_GROUP_TYPE);
-    assertThat(counts().ready()).isEqualTo(1);
+    awaitCounts(counts -> counts.ready() == 1);
   }
 
   @Test

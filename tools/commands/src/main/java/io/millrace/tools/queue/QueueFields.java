@@ -65,6 +65,7 @@ final class QueueFields {
     fields.put("delayed", counts.delayed());
     fields.put("blocked", counts.blocked());
     fields.put("dead", counts.dead());
+    fields.put("unindexed", counts.unindexed());
     fields.put("deadLettered", counts.deadLettered());
     fields.put("oldestAgeMillis", counts.oldestAge().toMillis());
   }

@@ -156,11 +156,12 @@ final class QueueConversions {
     List<QueueTotals> totals = stats.stream().map(QueuePartitionStats::getTotals).toList();
     long oldest = stats.stream().mapToLong(QueuePartitionStats::getOldestAgeMillis).max().orElse(0);
     return new Counts(
-        sum(stats, each -> each.getReady() + each.getUnindexed()),
+        sum(stats, QueuePartitionStats::getReady),
         sum(stats, QueuePartitionStats::getInFlight),
         sum(stats, QueuePartitionStats::getDelayed),
         sum(stats, QueuePartitionStats::getBlocked),
         sum(stats, QueuePartitionStats::getDead),
+        sum(stats, QueuePartitionStats::getUnindexed),
         Duration.ofMillis(oldest),
         sum(totals, QueueTotals::getAcked),
         sum(totals, QueueTotals::getRedelivered),
