@@ -34,7 +34,7 @@ import java.util.random.RandomGenerator;
  * A is refused twice    two strikes: A is postponed each time, and nothing else waits
  * A is refused again    an ordinary failure from now on
  * C is refused          that confirms an outage: A and C are postponed, and use no attempt
- * D, E, F are refused   most new records are refused: the breaker opens
+ * ten more are refused  most new records are refused: the breaker opens
  * </pre>
  *
  * <p>The success of a refused record confirms an outage too, as it does under a rate limit.

@@ -81,7 +81,7 @@ public final class StallMonitor {
     long seconds = TimeUnit.NANOSECONDS.toSeconds(now - work.sinceNanos());
     String reason =
         work.failure() == null
-            ? "offset %d of %s is unfinished after %d s; look for a handler that hangs or a missing ack, or raise handlerTimeout"
+            ? "offset %d of %s is unfinished after %d s; look for a handler that hangs, a busy executor or a missing ack, or raise handlerTimeout"
                 .formatted(work.offset(), work.partition(), seconds)
             : "no record of %s has succeeded for %d s; %s"
                 .formatted(work.partition(), seconds, work.failure());
