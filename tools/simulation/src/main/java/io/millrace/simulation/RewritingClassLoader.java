@@ -57,6 +57,7 @@ final class RewritingClassLoader extends ClassLoader {
           "Math.random",
           "UUID.randomUUID",
           "SecureRandom.nextLong",
+          "ThreadLocalRandom.nextLong",
           "CompletableFuture.get",
           "CompletableFuture.join",
           "ReentrantLock.newCondition",

@@ -77,6 +77,10 @@ public final class RedirectedCalls {
     return process().random().nextLong();
   }
 
+  public static long nextLong(ThreadLocalRandom unused) {
+    return process().random().nextLong();
+  }
+
   public static double random() {
     return process().random().nextDouble();
   }

@@ -1,12 +1,12 @@
 package io.millrace.client.internal.handle;
 
 import io.millrace.client.consumer.FailureKind;
+import io.millrace.client.internal.util.Backoff;
 import io.millrace.client.internal.util.RateLimitedLog;
 import io.millrace.client.internal.util.Ticks;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
-import java.util.concurrent.ThreadLocalRandom;
 import java.util.concurrent.TimeUnit;
 import java.util.function.LongSupplier;
 import java.util.random.RandomGenerator;
@@ -54,13 +54,7 @@ public final class Engine<T extends HeldRecord> {
 
   /** Creates an engine that follows the client's clock. */
   public Engine(RecordSource<T> source, Counters counters, RateLimitedLog log, long postponeNanos) {
-    this(
-        source,
-        counters,
-        log,
-        postponeNanos,
-        Ticks::now,
-        () -> ThreadLocalRandom.current().nextLong());
+    this(source, counters, log, postponeNanos, Ticks::now, Backoff.RANDOM);
   }
 
   /**

@@ -7,12 +7,15 @@ import java.util.random.RandomGenerator;
 /** Exponential backoff with 20% jitter, so that clients do not retry in lockstep. */
 public record Backoff(long initialMillis, long maxMillis) {
 
+  /** A source of jitter that any thread may use. */
+  public static final RandomGenerator RANDOM = () -> ThreadLocalRandom.current().nextLong();
+
   private static final double JITTER = 0.2;
   private static final int MAX_SHIFT = 30;
 
   /** Returns the delay before a retry. The first retry is number 0. */
   public long nanos(int attempt) {
-    return nanos(attempt, ThreadLocalRandom.current());
+    return nanos(attempt, RANDOM);
   }
 
   /** Like {@link #nanos(int)}, with a given source of jitter. */
