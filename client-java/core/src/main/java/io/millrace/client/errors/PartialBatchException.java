@@ -1,6 +1,5 @@
 package io.millrace.client.errors;
 
-import io.millrace.client.internal.util.Checks;
 import java.util.Collections;
 import java.util.IdentityHashMap;
 import java.util.Map;
@@ -44,7 +43,7 @@ public final class PartialBatchException extends RuntimeException {
 
   /** Names one record, which must be the very object that the handler got. */
   public PartialBatchException(Object record, Throwable cause) {
-    this(Map.of(Checks.notNull("record", record), Checks.notNull("cause", cause)));
+    this(Map.of(record, cause));
   }
 
   /**
@@ -59,7 +58,9 @@ public final class PartialBatchException extends RuntimeException {
   }
 
   private static Throwable firstCause(Map<?, ? extends Throwable> failures) {
-    Checks.atLeast("the number of failed records", failures.size(), 1);
+    if (failures.isEmpty()) {
+      throw new IllegalArgumentException("no record has failed; return normally instead");
+    }
     return failures.values().iterator().next();
   }
 

@@ -1,7 +1,7 @@
 package io.millrace.client.errors;
 
-import io.millrace.client.internal.util.Checks;
 import java.time.Duration;
+import java.util.Objects;
 import java.util.Optional;
 import org.jspecify.annotations.Nullable;
 
@@ -32,7 +32,7 @@ public class UnavailableException extends RuntimeException {
 
   /** Creates an exception with a {@linkplain #retryAfter minimum pause}. */
   public UnavailableException(@Nullable String message, Duration retryAfter) {
-    this(message, null, Checks.notNull("retryAfter", retryAfter));
+    this(message, null, Objects.requireNonNull(retryAfter, "retryAfter"));
   }
 
   /** Creates an exception with a cause and a {@linkplain #retryAfter minimum pause}. */
