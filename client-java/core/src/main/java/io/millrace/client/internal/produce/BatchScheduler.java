@@ -88,9 +88,13 @@ final class BatchScheduler {
   long oldestNanos() {
     long oldest = Ticks.NEVER;
     for (PartitionQueue queue : active) {
-      oldest = Math.min(oldest, Math.min(queue.state.oldestNanos(), queue.oldestNanos()));
+      oldest = Math.min(oldest, oldestNanos(queue));
     }
     return oldest;
+  }
+
+  private static long oldestNanos(PartitionQueue queue) {
+    return Math.min(queue.state.oldestNanos(), queue.oldestNanos());
   }
 
   /** Returns true if the last pass found a partition with an unknown or suspected leader. */
@@ -162,7 +166,7 @@ final class BatchScheduler {
 
   /** Marks a queue whose oldest batch is overdue. Returns when that may happen next. */
   private long updateStalled(PartitionQueue queue, long now) {
-    long oldest = Math.min(queue.state.oldestNanos(), queue.oldestNanos());
+    long oldest = oldestNanos(queue);
     long overdue =
         oldest == Ticks.NEVER ? oldest : oldest + config.linger().toNanos() + STALL_NANOS;
     queue.stalled = now >= overdue;

@@ -262,7 +262,7 @@ final class TopicRoute {
     if (current < 0 || current >= queues.length) {
       return nextSticky(current, now, queues);
     }
-    return queues[current].stalled && healthyFrom(current, now, queues) >= 0
+    return queues[current].stalled && !queues[bestFrom(current, now, queues)].stalled
         ? nextSticky(current, now, queues)
         : current;
   }
@@ -275,20 +275,23 @@ final class TopicRoute {
   synchronized int nextSticky(int from, TopicView now, PartitionQueue[] queues) {
     if (sticky == from) {
       int start = from >= 0 ? from + 1 : ThreadLocalRandom.current().nextInt(queues.length);
-      int healthy = healthyFrom(start, now, queues);
-      sticky = healthy >= 0 ? healthy : start % queues.length;
+      sticky = bestFrom(start, now, queues);
     }
     return sticky;
   }
 
-  /** Returns the first partition from {@code start} on that can take records, or -1. */
-  private static int healthyFrom(int start, TopicView now, PartitionQueue[] queues) {
+  /** Searches from {@code start} on. A stalled partition is better than one without a leader. */
+  private static int bestFrom(int start, TopicView now, PartitionQueue[] queues) {
+    int withLeader = -1;
     for (int i = 0; i < queues.length; i++) {
       int candidate = (start + i) % queues.length;
-      if (!queues[candidate].stalled && now.leader(candidate) != TopicView.NO_LEADER) {
-        return candidate;
+      if (now.leader(candidate) != TopicView.NO_LEADER) {
+        if (!queues[candidate].stalled) {
+          return candidate;
+        }
+        withLeader = withLeader < 0 ? candidate : withLeader;
       }
     }
-    return -1;
+    return withLeader >= 0 ? withLeader : start % queues.length;
   }
 }
