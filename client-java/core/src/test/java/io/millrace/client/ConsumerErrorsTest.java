@@ -19,6 +19,7 @@ import io.millrace.common.TopicPartition;
 import io.millrace.protocol.frame.ApiKind;
 import java.time.Duration;
 import java.util.List;
+import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.atomic.AtomicBoolean;
@@ -113,14 +114,14 @@ class ConsumerErrorsTest extends ConsumerFixture {
   }
 
   @Test
-  void closeWaitsForAnInterruptedHandler() throws Exception {
+  void closeJoinsAnInterruptedHandler() throws Exception {
     produce("one", 0, 0, 1);
-    var started = new CountDownLatch(1);
+    CompletableFuture<Thread> worker = new CompletableFuture<>();
     Subscription consumer =
         client.subscribe(
             config("one").build(),
             record -> {
-              started.countDown();
+              worker.complete(Thread.currentThread());
               try {
                 new CountDownLatch(1).await();
               } finally {
@@ -128,9 +129,10 @@ class ConsumerErrorsTest extends ConsumerFixture {
                 see(record);
               }
             });
-    started.await();
+    Thread thread = worker.get();
     consumer.close(Duration.ZERO);
     assertThat(seen).hasSize(1);
+    assertThat(thread.isAlive()).isFalse();
   }
 
   @Test

@@ -12,8 +12,10 @@ import io.millrace.client.consumer.Consumer;
 import io.millrace.client.consumer.ConsumerRecord;
 import io.millrace.client.consumer.FailureKind;
 import io.millrace.client.consumer.FailurePolicy;
+import io.millrace.client.consumer.Ordering;
 import io.millrace.client.consumer.Subscription;
 import io.millrace.client.errors.PermanentFailureException;
+import io.millrace.client.errors.PostponedException;
 import io.millrace.client.errors.UnknownTopicException;
 import io.millrace.client.internal.util.ManualClock;
 import io.millrace.client.serialization.Serde;
@@ -178,19 +180,41 @@ class ConsumerLogTest extends ConsumerFixture {
     Subscription subscription =
         client.subscribe(config, record -> new CountDownLatch(record.partition()).await());
 
+    advanceWithGoodRecordsUntilStalled(subscription, "t", Duration.ofMillis(500));
+    assertThat(subscription.problem().orElseThrow()).contains("offset 0 of t-3 is unfinished");
+  }
+
+  @Test
+  void recordThatIsPostponedForeverIsReportedAlthoughItsPartitionMakesProgress() {
+    produce("one", 0, 0, 1);
+    var config = config("one").ordering(Ordering.NONE).sessionTimeout(Duration.ofHours(1)).build();
+    Subscription subscription =
+        client.subscribe(
+            config,
+            record -> {
+              if (record.offset() == 0) {
+                throw new PostponedException("not yet");
+              }
+            });
+
+    advanceWithGoodRecordsUntilStalled(subscription, "one", Duration.ofSeconds(2));
+    assertThat(subscription.problem().orElseThrow()).contains("offset 0 of one-0", "not yet");
+  }
+
+  private void advanceWithGoodRecordsUntilStalled(
+      Subscription subscription, String topic, Duration step) {
     try (var producer = client.producer()) {
       new ManualClock(cluster, client)
           .advanceUntil(
-              Duration.ofMillis(500),
+              step,
               () -> {
                 long handled = subscription.stats().handled();
-                producer.send(Records.to("t", 0, "good"));
+                producer.send(Records.to(topic, 0, "good"));
                 producer.flush();
                 await().until(() -> subscription.stats().handled() > handled);
                 return subscription.problem().isPresent();
               });
     }
-    assertThat(subscription.problem().orElseThrow()).contains("offset 0 of t-3 is unfinished");
   }
 
   @Test

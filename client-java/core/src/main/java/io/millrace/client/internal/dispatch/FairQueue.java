@@ -73,6 +73,11 @@ final class FairQueue<E> {
     return element;
   }
 
+  /** Moves the last element of each partition to its front. */
+  void promoteNewest() {
+    backlogged.forEach(flow -> flow.elements.addFirst(flow.elements.removeLast()));
+  }
+
   /** Returns any {@code maxCount} elements, or all if there are fewer. */
   List<E> peek(int maxCount) {
     return backlogged.stream().flatMap(flow -> flow.elements.stream()).limit(maxCount).toList();

@@ -15,6 +15,7 @@ import io.millrace.client.internal.util.Ticks;
 import java.util.ArrayList;
 import java.util.Comparator;
 import java.util.List;
+import java.util.concurrent.TimeUnit;
 import java.util.stream.Stream;
 
 /**
@@ -29,6 +30,9 @@ import java.util.stream.Stream;
  * <p>Guarded by the session lock.
  */
 final class GroupSource implements RecordSource<PendingRecord> {
+
+  /** Longer than the retries of the default failure policy, which take about a minute. */
+  private static final long MAX_EXCUSE_NANOS = TimeUnit.SECONDS.toNanos(70);
 
   final Engine<PendingRecord> engine;
 
@@ -121,6 +125,11 @@ final class GroupSource implements RecordSource<PendingRecord> {
       readyQueues.workerStarted(batch.get(0).partition());
     }
     return batch;
+  }
+
+  @Override
+  public void promoteNewest() {
+    readyQueues.promoteNewest();
   }
 
   @Override
@@ -253,23 +262,28 @@ final class GroupSource implements RecordSource<PendingRecord> {
     onReady.run();
   }
 
-  /** A record that keeps failing counts only since the last success in its partition. */
+  /**
+   * A record that keeps failing counts only since the last success in its partition, because most
+   * such records soon end as dead letters. A postponed one may never end, and holds back the
+   * partition's committed offset. So successes excuse it only for a while.
+   */
   @Override
   public Stream<Unfinished> unfinished() {
     Stream<Unfinished> failing =
         queues
             .heads()
             .filter(record -> record.isRetry)
-            .map(
-                record ->
-                    record.unfinished(
-                        Math.max(record.failingSinceNanos, record.partition().succeededNanos),
-                        record.partition().lastFailure));
+            .map(record -> record.unfinished(excusedUntil(record), record.partition().lastFailure));
     Stream<Unfinished> running =
         Stream.of(queues.runningHeads(), session.awaitingAck(), lastPoll.stream())
             .flatMap(records -> records)
             .filter(record -> !record.isSettled())
             .map(record -> record.unfinished(record.startedNanos, null));
     return Stream.concat(failing, running);
+  }
+
+  private static long excusedUntil(PendingRecord record) {
+    long since = record.failingSinceNanos;
+    return Math.max(since, Math.min(record.partition().succeededNanos, since + MAX_EXCUSE_NANOS));
   }
 }

@@ -126,11 +126,8 @@ public final class PollingConsumer<K, V> extends AbstractGroupMember<K, V>
     long now = Ticks.now();
     List<PendingRecord> batch = new ArrayList<>();
     if (engine.breaker.isOpen()) {
-      // One new record is enough to take turns with the refused ones at the trial call.
-      if (!ready.isEmpty() && !source.hasNewRecords()) {
-        source.add(ready.poll(), now);
-      }
-      return batch;
+      ready.forEach(record -> source.add(record, now)); // The engine chooses the trial.
+      ready.clear();
     }
     while (!ready.isEmpty() && batch.size() < max) {
       PendingRecord record = ready.poll();

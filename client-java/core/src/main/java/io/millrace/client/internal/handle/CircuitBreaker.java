@@ -2,6 +2,7 @@ package io.millrace.client.internal.handle;
 
 import io.millrace.client.internal.util.Backoff;
 import io.millrace.common.TopicPartition;
+import java.util.Iterator;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
@@ -37,10 +38,13 @@ import java.util.random.RandomGenerator;
  * ten more are refused  most new records are refused: the breaker opens
  * </pre>
  *
- * <p>The success of a refused record confirms an outage too, as it does under a rate limit.
+ * <p>The success of a refused record confirms an outage too, as it does under a rate limit. Records
+ * that are refused at the same time back each other up, so the strikes that each may have grow with
+ * the square of their number. One record is believed for 10 s, two for 40 s and ten for 17 minutes.
  *
- * <p>In the worst case, a long run of records makes false claims. That cannot be told from an
- * outage, so each of them costs the other records a pause.
+ * <p>False claims often come in runs, so the trial is the newest record that the consumer holds. In
+ * the worst case, all records that can run make false claims. That cannot be told from an outage,
+ * so they wait, and the consumer reports a stall.
  *
  * <p>Times are in nanoseconds of the engine's clock. Guarded by the session lock.
  */
@@ -57,8 +61,8 @@ public final class CircuitBreaker {
    */
   private static final int BATCH_TRIALS = 13;
 
-  /** How long an outage counts as partial after the last sign of that. */
-  private static final long PARTIAL_NANOS = TimeUnit.SECONDS.toNanos(40);
+  /** How long a refusal is remembered, and an outage counts as partial, without a further sign. */
+  private static final long MEMORY_NANOS = TimeUnit.SECONDS.toNanos(40);
 
   private static final long HEAD_START_NANOS = TimeUnit.MILLISECONDS.toNanos(200);
   private static final int MAX_STRIKES = 2;
@@ -80,6 +84,9 @@ public final class CircuitBreaker {
 
   /** The refused records and their strikes. A queue's job outlives its {@link HeldRecord}. */
   private final Map<Position, Integer> strikes = new LinkedHashMap<>();
+
+  /** The records that have lately been refused alone, and until when each counts, latest last. */
+  private final Map<Position, Long> claimants = new LinkedHashMap<>();
 
   /** The records that have succeeded since an outage was last confirmed. */
   private long successes;
@@ -153,7 +160,9 @@ public final class CircuitBreaker {
       margin = Math.min(CONVINCING_SUCCESSES, margin + 1);
     }
     for (int i = 0; i < records.size() && !strikes.isEmpty(); i++) {
-      Integer earlier = strikes.remove(Position.of(records.get(i)));
+      Position position = Position.of(records.get(i));
+      claimants.remove(position);
+      Integer earlier = strikes.remove(position);
       if (mayConfirm && earlier != null && earlier <= MAX_STRIKES) {
         successes = 0;
         margin = 0;
@@ -171,19 +180,37 @@ public final class CircuitBreaker {
       successes = 0;
       margin--;
     } else if (margin > 0) {
-      partialUntilNanos = now + PARTIAL_NANOS;
+      partialUntilNanos = now + MEMORY_NANOS;
     }
     // A batch needs little evidence, because an ordinary failure only has it probed and split.
     int needed = records.size() > 1 ? 1 : Math.min(strikes.size(), CONVINCING_SUCCESSES);
+    long backing = records.size() > 1 ? 1 : addClaimant(positions.get(0), failure, now);
     int count = earlier.isPresent() && successes >= needed ? earlier.getAsInt() + 1 : 0;
-    positions.forEach(position -> strikes.put(position, count));
+    // The records of a batch get no more strikes from it than it takes to have it split.
+    int shared = records.size() > 1 ? Math.min(count, MAX_STRIKES + 1) : count;
+    for (Position position : positions) {
+      strikes.merge(position, shared, (own, next) -> next == 0 ? 0 : Math.max(own, next));
+    }
     while (strikes.size() > MAX_REMEMBERED) {
       strikes.remove(strikes.keySet().iterator().next());
     }
     if (margin <= 0 || now >= partialUntilNanos) {
       open(records.get(0), failure, now);
     }
-    return count <= MAX_STRIKES;
+    return count <= MAX_STRIKES * backing * backing;
+  }
+
+  /**
+   * Returns the number of claimants. Those that have not returned are dead letters or elsewhere.
+   */
+  private int addClaimant(Position position, Failure failure, long now) {
+    claimants.remove(position);
+    Iterator<Long> oldest = claimants.values().iterator();
+    while (oldest.hasNext() && (oldest.next() <= now || claimants.size() >= MAX_REMEMBERED)) {
+      oldest.remove();
+    }
+    claimants.put(position, now + failure.retryAfterNanos() + MEMORY_NANOS);
+    return claimants.size();
   }
 
   private void open(HeldRecord first, Failure failure, long now) {
@@ -195,7 +222,7 @@ public final class CircuitBreaker {
       }
       openedNanos = now;
       pausedUntilNanos = now + BACKOFF.nanos(openings++, random);
-      reason = failure.reason();
+      reason = failure.reason() + " (at " + first + ")";
     }
     if (isOpen()) {
       pausedUntilNanos = Math.max(pausedUntilNanos, now + failure.retryAfterNanos());

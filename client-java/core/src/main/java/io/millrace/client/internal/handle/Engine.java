@@ -93,7 +93,13 @@ public final class Engine<T extends HeldRecord> {
 
   /** Returns up to {@code max} records to start now, or none. */
   public List<T> take(int max) {
-    List<T> records = mayStart() ? source.take(breaker.limit(max)) : List.of();
+    if (!mayStart()) {
+      return List.of();
+    }
+    if (breaker.isOpen()) {
+      source.promoteNewest();
+    }
+    List<T> records = source.take(breaker.limit(max));
     records.forEach(record -> counters.retriedInPlace += record.failures > 0 ? 1 : 0);
     return records;
   }

@@ -83,8 +83,8 @@ public final class StallMonitor {
         work.failure() == null
             ? "offset %d of %s is unfinished after %d s; look for a handler that hangs, a busy executor or a missing ack, or raise handlerTimeout"
                 .formatted(work.offset(), work.partition(), seconds)
-            : "no record of %s has succeeded for %d s; %s"
-                .formatted(work.partition(), seconds, work.failure());
+            : "offset %d of %s has been failing for at least %d s; %s"
+                .formatted(work.offset(), work.partition(), seconds, work.failure());
     return new Stall(work.sinceNanos(), reason);
   }
 }

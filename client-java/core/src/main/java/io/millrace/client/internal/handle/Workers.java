@@ -417,8 +417,20 @@ public abstract class Workers<T extends HeldRecord, R> implements StagedClose {
     interrupted.forEach(call -> call.handlerCall.cancel());
     if (!interrupted.isEmpty() && !awaitIdle(Deadline.after(EXIT_MILLIS))) {
       engine.log.warn("a handler has ignored an interrupt and is still running after close", null);
+    } else if (lock.get(calls::isEmpty)) {
+      joinThreads();
     }
     session.drain(deadline.remainingMillis());
+  }
+
+  private void joinThreads() {
+    try {
+      for (Thread thread : threads) {
+        thread.join(EXIT_MILLIS);
+      }
+    } catch (InterruptedException e) {
+      Thread.currentThread().interrupt();
+    }
   }
 
   /**

@@ -52,7 +52,8 @@ public final class ModelSource implements RecordSource<ModelSource.Item> {
   public boolean lastAttemptAlone;
   public Backoff backoff = new Backoff(100, 5_000);
 
-  private final KeyQueues<Item> queues = new KeyQueues<>(new FairQueue<>(), item -> "t-0");
+  private final FairQueue<KeyQueue<Item>> ready = new FairQueue<>();
+  private final KeyQueues<Item> queues = new KeyQueues<>(ready, item -> "t-0");
   private final Map<Integer, Integer> lastOfKey = new HashMap<>();
 
   public ModelSource(int records, int keys, LongSupplier clock, long seed) {
@@ -82,6 +83,11 @@ public final class ModelSource implements RecordSource<ModelSource.Item> {
       }
     }
     return batch;
+  }
+
+  @Override
+  public void promoteNewest() {
+    ready.promoteNewest();
   }
 
   @Override

@@ -196,6 +196,18 @@ class EngineScenariosIT {
     assertThat(run.seconds()).isLessThan(120);
   }
 
+  /** Most probes fail here, which looks like an outage. The batches then wait as a whole. */
+  @Test
+  void goodRecordsAmongMostlyBadOnesAreFoundInTheEnd() {
+    IntPredicate isBad = id -> id < 1_000 && id % 10 != 0;
+    Run run = new Run(500, badRecords(isBad, UNKNOWN));
+    run.records = run.keys = 2_000;
+    run.workers = 1;
+
+    run.run().assertDeadLettersAre(isBad);
+    assertThat(run.lastStoredSeconds).isLessThan(200);
+  }
+
   @ParameterizedTest
   @ValueSource(ints = {1, 500})
   void permanentFailuresDrainAtFullSpeed(int batch) {
@@ -320,12 +332,12 @@ class EngineScenariosIT {
           """
           # batch, keys, period, seconds until all good records are stored
           1, 20000, 20000, 6
-          1, 20000, 100, 6
-          1, 20000, 20, 7
+          1, 20000, 10000, 6
+          1, 20000, 2000, 6
           1, 100, 20000, 70
           500, 20000, 20000, 20
           500, 100, 20000, 80
-          500, 20000, 100, 240
+          500, 20000, 10000, 20
           """)
   void recordThatKeepsClaimingUnavailableEndsAsAnOrdinaryFailure(
       int batch, int keys, int period, int seconds) {
@@ -337,13 +349,52 @@ class EngineScenariosIT {
     assertThat(run.lastStoredSeconds).isLessThan(seconds);
   }
 
-  @Test
-  void runOfFalseClaimsCostsOneTrialEach() {
-    Run run = new Run(1, badRecords(id -> id < 10, UNAVAILABLE));
-    run.workers = 1;
+  @ParameterizedTest
+  @CsvSource({"1, 100, 6", "1, 20, 7", "500, 100, 200"})
+  void manyClaimsAreBelievedAndDoNotHoldBackTheOthers(int batch, int period, int seconds) {
+    Run run = new Run(batch, badRecords(id -> id % period == 7, UNAVAILABLE));
+    run.horizonSeconds = 300;
+    run.run();
 
-    run.run().assertDeadLettersAre(id -> id < 10);
-    assertThat(run.lastStoredSeconds).isLessThan(40 + 35);
+    assertThat(run.source.dead).isEmpty();
+    assertThat(run.source.stored).hasSize(RECORDS - RECORDS / period);
+    assertThat(run.lastStoredSeconds).isLessThan(seconds);
+  }
+
+  /** Each of these keys is a customer whose own dependency is down. */
+  @ParameterizedTest
+  @CsvSource({"1, 3, 120", "1, 10, 900", "500, 10, 900"})
+  void outageOfAFewKeysDeadLettersNothing(int batch, int keys, int seconds) {
+    Downstream affected = badRecords(id -> id % 100 < keys, UNAVAILABLE);
+    Run run = new Run(batch, (now, call) -> now < seconds ? affected.call(now, call) : null);
+    run.keys = 100;
+
+    run.run().assertDeadLettersAre(id -> false);
+  }
+
+  @ParameterizedTest
+  @CsvSource({"1, 30", "8, 30", "8, 300"})
+  void runOfFalseClaimsIsNotTakenForAnOutage(int workers, int claims) {
+    Run run = new Run(1, badRecords(id -> id < claims, UNAVAILABLE));
+    run.workers = workers;
+    run.horizonSeconds = 300;
+
+    assertThat(run.run().source.stored).hasSize(RECORDS - claims);
+    double pauses = 0.1 * claims + 5; // The backoff does not grow.
+    assertThat(run.lastStoredSeconds).isLessThan(run.callSeconds * RECORDS / workers + pauses);
+  }
+
+  /** All other records wait behind the claim, so none of them can succeed and contradict it. */
+  @ParameterizedTest
+  @ValueSource(ints = {1, 500})
+  void claimOfTheOnlyKeyIsBelieved(int batch) {
+    Run run = new Run(batch, badRecords(id -> id == 7, UNAVAILABLE));
+    run.keys = 1;
+    run.run();
+
+    assertThat(run.source.stored).containsExactly(0, 1, 2, 3, 4, 5, 6);
+    assertThat(run.source.dead).isEmpty();
+    assertThat(run.source.attemptsUsed).isZero();
   }
 
   /** So many of 20 records need the dependency. The handler finishes the others without it. */
