@@ -20,8 +20,8 @@ import org.objectweb.asm.Opcodes;
 /**
  * Loads a second copy of the broker and the Java client, which runs on the simulation. JRaft and
  * the client offer no way to inject their clocks, generators, threads and waits, so this loader
- * redirects those calls to {@code RedirectedCalls}. The broker's classes stay unchanged. They are
- * loaded here only so that they use this JRaft.
+ * redirects those calls to {@code RedirectedCalls}. In the broker's classes, it changes only how
+ * they wait for locks and {@linkplain MonitorRewriter monitors}.
  */
 final class RewritingClassLoader extends ClassLoader {
 
@@ -91,6 +91,12 @@ final class RewritingClassLoader extends ClassLoader {
           "NodeImpl.join",
           "NodeManager.add");
 
+  private static final Set<String> REDIRECTED_IN_BROKER =
+      Set.of(
+          "ReentrantLock.lock",
+          "ReentrantReadWriteLock$ReadLock.lock",
+          "ReentrantReadWriteLock$WriteLock.lock");
+
   RewritingClassLoader() {
     super(RewritingClassLoader.class.getClassLoader());
     clearAssertionStatus();
@@ -112,9 +118,9 @@ final class RewritingClassLoader extends ClassLoader {
         throw new ClassNotFoundException(name);
       }
       byte[] bytes =
-          rewritten
-              ? rewrite(in.readAllBytes(), name.startsWith("io.millrace.client."))
-              : in.readAllBytes();
+          name.startsWith("io.millrace.simulation.")
+              ? in.readAllBytes()
+              : rewrite(in.readAllBytes(), name, rewritten ? REDIRECTED : REDIRECTED_IN_BROKER);
       return defineClass(name, bytes, 0, bytes.length);
     } catch (IOException e) {
       throw new ClassNotFoundException(name, e);
@@ -136,7 +142,8 @@ final class RewritingClassLoader extends ClassLoader {
     return Collections.enumeration(visible);
   }
 
-  private static byte[] rewrite(byte[] original, boolean inClient) {
+  private static byte[] rewrite(byte[] original, String className, Set<String> redirected) {
+    boolean inClient = className.startsWith("io.millrace.client.");
     var writer = new ClassWriter(0);
     var visitor =
         new ClassVisitor(Opcodes.ASM9, writer) {
@@ -144,19 +151,22 @@ final class RewritingClassLoader extends ClassLoader {
           public MethodVisitor visitMethod(
               int access, String name, String type, String signature, String[] exceptions) {
             return new Redirector(
-                super.visitMethod(access, name, type, signature, exceptions), inClient);
+                super.visitMethod(access, name, type, signature, exceptions), redirected, inClient);
           }
         };
-    new ClassReader(original).accept(visitor, 0);
+    var reader = new ClassReader(original);
+    reader.accept(inClient ? visitor : new MonitorRewriter(visitor, reader.getClassName()), 0);
     return writer.toByteArray();
   }
 
   /** Turns {@code latch.await()} into {@code RedirectedCalls.await(latch)}, and so on. */
   private static final class Redirector extends MethodVisitor {
+    private final Set<String> redirected;
     private final boolean inClient;
 
-    Redirector(MethodVisitor next, boolean inClient) {
+    Redirector(MethodVisitor next, Set<String> redirected, boolean inClient) {
       super(Opcodes.ASM9, next);
+      this.redirected = redirected;
       this.inClient = inClient;
     }
 
@@ -174,7 +184,7 @@ final class RewritingClassLoader extends ClassLoader {
         int opcode, String owner, String name, String type, boolean isInterface) {
       String method = owner.substring(owner.lastIndexOf('/') + 1) + "." + name;
       boolean isInitOrSuper = opcode == Opcodes.INVOKESPECIAL;
-      if (REDIRECTED.contains(method)
+      if (redirected.contains(method)
           || (inClient && !isInitOrSuper && REDIRECTED_IN_CLIENT.contains(method))) {
         String staticType =
             opcode == Opcodes.INVOKESTATIC ? type : "(L" + owner + ";" + type.substring(1);

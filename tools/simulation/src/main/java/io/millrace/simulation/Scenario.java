@@ -38,6 +38,10 @@ public record Scenario(long seed, Set<Feature> features, List<Step> steps, Set<M
   private static final List<Fault> WEIGHTED_FAULTS =
       Stream.concat(FAULTS.stream(), Stream.of(Fault.CORRUPT, Fault.CORRUPT)).toList();
 
+  /** A plain failover does not end the effects of these faults, so they last more often. */
+  private static final Set<Fault> HALF_BROKEN =
+      EnumSet.of(Fault.BRIDGE, Fault.ONE_WAY, Fault.SLOW_FSYNC);
+
   private static final int STEPS = 10;
 
   /** Choices that differ by this much pick the same one of three or five brokers. */
@@ -69,9 +73,8 @@ public record Scenario(long seed, Set<Feature> features, List<Step> steps, Set<M
     List<Step> steps = new ArrayList<>();
     while (steps.size() < STEPS) {
       Fault fault = faults.get(random.nextInt(faults.size()));
-      // No failover ends the effects of one dead link, so that fault lasts more often.
       int millis =
-          random.nextInt(fault == Fault.BRIDGE ? 3 : 16) == 0
+          random.nextInt(HALF_BROKEN.contains(fault) ? 3 : 16) == 0
               ? LASTING_MILLIS
               : random.nextInt(random.nextBoolean() ? 500 : 8000);
       Step.Then then = Step.Then.values()[random.nextInt(Step.Then.values().length)];

@@ -7,7 +7,6 @@ import io.netty.util.Timer;
 import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutionException;
-import java.util.concurrent.Executor;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Future;
 import java.util.concurrent.ScheduledExecutorService;
@@ -86,15 +85,7 @@ public interface Platform {
 
   ServerChannel newServerSocket();
 
-  /**
-   * Starts a disk write for which the caller is about to wait, perhaps with monitors held. The
-   * simulation runs it at once, like any other disk operation.
-   */
-  void startWrite(Executor writer, Runnable write);
-
-  // Waiting. Each method is like the JDK's of the same name, with times in nanoseconds. The caller
-  // must hold no monitor that another task needs, because the simulation cannot suspend a task
-  // there.
+  // Waiting. Each method is like the JDK's of the same name, with times in nanoseconds.
 
   void sleep(long nanos) throws InterruptedException;
 

@@ -196,11 +196,6 @@ final class SystemPlatform implements Platform {
   }
 
   @Override
-  public void startWrite(Executor writer, Runnable write) {
-    writer.execute(write);
-  }
-
-  @Override
   public void sleep(long nanos) throws InterruptedException {
     TimeUnit.NANOSECONDS.sleep(nanos);
   }

@@ -135,10 +135,7 @@ final class FaultInjector {
     Collections.rotate(others, random.nextInt(others.size()));
     switch (fault) {
       case KILL -> kill(broker, random);
-      case PAUSE -> {
-        tell("pauses %s", broker);
-        broker.setPaused(true);
-      }
+      case PAUSE -> pauseOrStarve(broker, random);
       case ROLLING_RESTART -> running().forEach(each -> restart(each, operator));
       case POWER_LOSS ->
           cutPower(losesData(fault) || random.nextBoolean() ? List.of(broker) : run.brokers);
@@ -206,6 +203,17 @@ final class FaultInjector {
     }
   }
 
+  private void pauseOrStarve(SimulatedBroker broker, RandomGenerator random) {
+    if (random.nextInt(3) > 0) {
+      tell("pauses %s", broker);
+      broker.setPaused(true);
+    } else {
+      tell("starves the processors of %s", broker);
+      impaired.add(broker.id());
+      broker.host.setStarved(true);
+    }
+  }
+
   private void restart(SimulatedBroker broker, Client operator) {
     stop(broker, operator);
     start(List.of(broker), operator);
@@ -245,6 +253,8 @@ final class FaultInjector {
         tell("silences one connection from each of the others to broker %d", id);
         others.forEach(other -> network.silenceOneConnection(other, id));
       }
+    } else if (fault == Fault.ONE_WAY && random.nextBoolean()) {
+      blockConnections(id, random.nextInt(3) == 0 ? others.subList(0, 1) : others, random);
     } else if (fault == Fault.ONE_WAY) {
       boolean outbound = random.nextBoolean();
       tell("holds up the messages %s broker %d", outbound ? "from" : "to", id);
@@ -255,6 +265,15 @@ final class FaultInjector {
       separated.forEach(other -> network.cut(id, other));
       separated.forEach(other -> network.cut(other, id));
     }
+  }
+
+  private void blockConnections(int id, List<Integer> others, RandomGenerator random) {
+    boolean outbound = random.nextInt(3) == 0;
+    boolean refuses = random.nextBoolean();
+    tell(
+        "blocks the connections that %s open to %s",
+        outbound ? List.of(id) : others, outbound ? others : List.of(id));
+    others.forEach(other -> network.block(outbound ? id : other, outbound ? other : id, refuses));
   }
 
   /** Over a cut link, TCP would deliver them late. So the broker's own fault handler drops them. */
@@ -296,9 +315,16 @@ final class FaultInjector {
   private void disturbDisk(Fault fault, SimulatedBroker broker, RandomGenerator random) {
     impaired.add(broker.id());
     SimulatedDisk disk = broker.host.disk();
-    if (fault == Fault.SLOW_FSYNC) {
-      tell("slows down the disk of %s", broker);
-      broker.host.setMaxLogDelay(random.nextInt(20, 600));
+    if (fault == Fault.SLOW_FSYNC && random.nextBoolean()) {
+      int millis = random.nextInt(20, 2000);
+      tell("lets the fsyncs of %s take up to %d ms", broker, millis);
+      broker.host.setMaxFsyncMillis(millis);
+    } else if (fault == Fault.SLOW_FSYNC) {
+      // The others are slow but unharmed, so they must elect leaders and serve the clients.
+      int millis = random.nextInt(100, 500);
+      tell("lets all fsyncs take up to %d ms, and kills %s", millis, broker);
+      run.brokers.forEach(each -> each.host.setMaxFsyncMillis(millis));
+      broker.kill();
     } else if (fault == Fault.FAILED_FSYNC) {
       tell("will fail an fsync of %s", broker);
       disk.failSync(random.nextInt(1, 10));
@@ -374,6 +400,7 @@ final class FaultInjector {
     for (SimulatedBroker broker : run.brokers) {
       broker.setPaused(false);
       broker.host.setWallError(0);
+      broker.host.setStarved(false);
       healDisk(broker);
     }
     start(run.brokers.stream().filter(broker -> !broker.isAlive()).toList(), operator);
@@ -391,7 +418,7 @@ final class FaultInjector {
   }
 
   private static void healDisk(SimulatedBroker broker) {
-    broker.host.setMaxLogDelay(0);
+    broker.host.setMaxFsyncMillis(0);
     broker.host.disk().capacity(Long.MAX_VALUE);
     broker.host.disk().killAfter(0); // That operation is in the past.
     broker.host.disk().failSync(0);

@@ -103,14 +103,14 @@ final class QueueWorkload implements Workload {
         .forEach(job -> process(client, job));
   }
 
-  /** Runs a consumer of the shipped client for a few seconds. */
+  /** Runs a consumer of the shipped client for a few seconds, and until it reports no problem. */
   private void workWithJavaClient(Client client) {
     double opened = run.history.seconds();
     var consumer =
         client
             .shipped()
             .queueConsumer(QueueConsumerConfig.builder(queue.name()).waitForQueue(true).build());
-    while (run.history.seconds() < opened + 5) {
+    while (run.history.seconds() < opened + 5 || consumer.problem().isPresent()) {
       for (var job : consumer.poll(Duration.ofSeconds(1))) {
         Write write =
             topic.partition(job.record().partition()).received(Write.viewOf(job.record()));

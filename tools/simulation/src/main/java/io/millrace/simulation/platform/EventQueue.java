@@ -3,7 +3,9 @@ package io.millrace.simulation.platform;
 import io.millrace.broker.common.Platform;
 import java.lang.management.ManagementFactory;
 import java.util.ArrayDeque;
+import java.util.ArrayList;
 import java.util.Deque;
+import java.util.List;
 import java.util.PriorityQueue;
 import java.util.SplittableRandom;
 import java.util.concurrent.CompletableFuture;
@@ -159,6 +161,9 @@ public final class EventQueue {
     // Whose task it is running.
     SimulatedProcess process;
     SimulatedExecutor executor;
+
+    /** The monitors that it has entered, in that order. It may have exited the last ones. */
+    final List<Object> monitors = new ArrayList<>();
 
     private Carrier successor;
 

@@ -1,5 +1,6 @@
 package io.millrace.simulation.platform;
 
+import io.millrace.broker.common.Platform;
 import java.net.InetSocketAddress;
 import java.time.Instant;
 import java.util.concurrent.TimeUnit;
@@ -10,16 +11,19 @@ public final class Host {
 
   private static final long START_MILLIS = Instant.parse("2026-01-01T00:00:00Z").toEpochMilli();
 
+  private static final long NORMAL_FSYNC_NANOS = TimeUnit.MILLISECONDS.toNanos(1);
+
   private final int id;
   private SimulatedDisk disk;
   private long nanoOrigin = TimeUnit.HOURS.toNanos(1);
   private long wallErrorMillis;
-  private long maxLogDelayNanos;
+  private long maxFsyncNanos = NORMAL_FSYNC_NANOS;
+  private boolean starved;
 
   /** The id is the last byte of the address. */
   public Host(int id, SimulatedDisk disk) {
     this.id = id;
-    this.disk = disk;
+    replaceDisk(disk);
   }
 
   public int id() {
@@ -37,6 +41,14 @@ public final class Host {
 
   public void replaceDisk(SimulatedDisk empty) {
     disk = empty;
+    disk.setSyncDelay(this::awaitFsync);
+  }
+
+  /** The operator formats a disk from outside its host, which takes no time. */
+  private void awaitFsync() {
+    if (Platform.current() instanceof SimulatedProcess process && process.host == this) {
+      process.waitUntil(() -> false, process.random().nextLong(maxFsyncNanos / 2, maxFsyncNanos));
+    }
   }
 
   /** Loses or tears the unsynced writes, and gives the monotonic clock another origin. */
@@ -49,13 +61,18 @@ public final class Host {
     wallErrorMillis = millis;
   }
 
-  /** Disk operations take no time, so a slow disk delays the tasks that append to logs instead. */
-  public void setMaxLogDelay(long millis) {
-    maxLogDelayNanos = TimeUnit.MILLISECONDS.toNanos(millis);
+  /** Has each fsync take between half of this time and all of it. 0 restores the normal speed. */
+  public void setMaxFsyncMillis(long millis) {
+    maxFsyncNanos = Math.max(NORMAL_FSYNC_NANOS, TimeUnit.MILLISECONDS.toNanos(millis));
   }
 
-  long maxLogDelayNanos() {
-    return maxLogDelayNanos;
+  /** On a starved host, every task waits for a processor. */
+  public void setStarved(boolean starved) {
+    this.starved = starved;
+  }
+
+  boolean isStarved() {
+    return starved;
   }
 
   long nanoTimeAt(long now) {

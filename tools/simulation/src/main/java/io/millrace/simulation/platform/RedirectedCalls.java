@@ -8,7 +8,6 @@ import com.lmax.disruptor.EventTranslator;
 import com.lmax.disruptor.RingBuffer;
 import com.lmax.disruptor.dsl.Disruptor;
 import io.millrace.broker.common.Platform;
-import io.millrace.jraft.RaftPools;
 import io.millrace.jraft.TickTimer;
 import io.netty.bootstrap.AbstractBootstrap;
 import io.netty.bootstrap.Bootstrap;
@@ -33,6 +32,7 @@ import java.util.concurrent.TimeoutException;
 import java.util.concurrent.locks.Condition;
 import java.util.concurrent.locks.Lock;
 import java.util.concurrent.locks.ReentrantLock;
+import java.util.concurrent.locks.ReentrantReadWriteLock;
 import java.util.stream.IntStream;
 
 /**
@@ -128,14 +128,10 @@ public final class RedirectedCalls {
       @Override
       public void execute(Runnable task) {
         SimulatedProcess process = process();
-        SimulatedExecutor pool =
-            process.pools.computeIfAbsent(this, key -> new SimulatedExecutor(process, limit));
-        long maxDelay = process.host.maxLogDelayNanos();
-        if (maxDelay > 0 && this == RaftPools.ring("JRaft-LogManager-Disruptor-").pool()) {
-          pool.schedule(task, process.random().nextLong(maxDelay), TimeUnit.NANOSECONDS);
-        } else {
-          pool.execute(task);
-        }
+        process
+            .pools
+            .computeIfAbsent(this, key -> new SimulatedExecutor(process, limit))
+            .execute(task);
       }
     };
   }
@@ -215,6 +211,14 @@ public final class RedirectedCalls {
   }
 
   public static void lock(ReentrantLock lock) {
+    process().lock(lock);
+  }
+
+  public static void lock(ReentrantReadWriteLock.ReadLock lock) {
+    process().lock(lock);
+  }
+
+  public static void lock(ReentrantReadWriteLock.WriteLock lock) {
     process().lock(lock);
   }
 

@@ -150,6 +150,7 @@ public final class SimulatedDisk implements Disk {
   private int generation;
   private int boots = 1;
   private volatile Consumer<Path> beforeSync = path -> {};
+  private volatile Runnable syncDelay = () -> {};
 
   public SimulatedDisk(long seed) {
     this.random = new Random(seed);
@@ -232,6 +233,11 @@ public final class SimulatedDisk implements Disk {
   /** Sets a hook that runs before every file fsync, outside the lock. */
   public void beforeSync(Consumer<Path> action) {
     beforeSync = action;
+  }
+
+  /** Sets what takes the time of each fsync of a file or a directory. It runs outside the lock. */
+  void setSyncDelay(Runnable delay) {
+    syncDelay = delay;
   }
 
   public synchronized boolean isDead() {
@@ -552,8 +558,12 @@ public final class SimulatedDisk implements Disk {
   }
 
   @Override
-  public synchronized void syncDirectory(Path directory) throws IOException {
+  public void syncDirectory(Path directory) throws IOException {
+    syncDelay.run();
+    settleDirectory(directory);
+  }
 
+  private synchronized void settleDirectory(Path directory) throws IOException {
     operation();
     // A rename is one journal entry, so both names become durable together.
     settleNames(each -> directory.equals(each.path.getParent()));
@@ -698,6 +708,7 @@ public final class SimulatedDisk implements Disk {
     @Override
     public void sync() throws IOException {
       beforeSync.accept(path);
+      syncDelay.run();
       synchronized (SimulatedDisk.this) {
         check();
         operation();

@@ -23,6 +23,8 @@ public final class SimulatedNetwork {
   final Set<SimulatedSocket> sockets = new LinkedHashSet<>();
 
   private boolean[][] cut = new boolean[MAX_HOSTS][MAX_HOSTS];
+  private boolean[][] blocked = new boolean[MAX_HOSTS][MAX_HOSTS];
+  private boolean blockRefuses;
   private long[][] maxDelayMillis = new long[MAX_HOSTS][MAX_HOSTS];
   private final Map<Integer, SlowLink> slowLinks = new HashMap<>();
   private final Set<SimulatedSocket> silenced = new LinkedHashSet<>();
@@ -38,6 +40,25 @@ public final class SimulatedNetwork {
   /** Holds back the bytes from one host to another, which TCP sends again after {@link #heal}. */
   public void cut(int from, int to) {
     cut[from][to] = true;
+  }
+
+  /**
+   * Stops the connections that one host opens to another, until {@link #heal}. Those that the other
+   * host opens keep working in both directions.
+   *
+   * @param refuses whether an attempt to connect is refused instead of timing out
+   */
+  public void block(int from, int to, boolean refuses) {
+    blocked[from][to] = true;
+    blockRefuses = refuses;
+  }
+
+  boolean isBlocked(int from, int to) {
+    return blocked[from][to];
+  }
+
+  boolean refuses(int from, int to) {
+    return isRejected(from, to) || (blocked[from][to] && blockRefuses);
   }
 
   /** Like {@link #cut}, but for only one random connection, as if a firewall had forgotten it. */
@@ -65,7 +86,7 @@ public final class SimulatedNetwork {
     rejected = List.of();
   }
 
-  boolean isRejected(int from, int to) {
+  private boolean isRejected(int from, int to) {
     return to == firewalled && rejected.contains(from);
   }
 
@@ -106,13 +127,14 @@ public final class SimulatedNetwork {
   public void heal() {
     slowLinks.clear();
     silenced.clear();
+    blocked = new boolean[MAX_HOSTS][MAX_HOSTS];
     cut = new boolean[MAX_HOSTS][MAX_HOSTS];
     maxDelayMillis = new long[MAX_HOSTS][MAX_HOSTS];
   }
 
-  /** Returns whether neither direction between two hosts is cut. */
-  public boolean connects(int one, int other) {
-    return !isCut(one, other) && !isCut(other, one);
+  /** Returns whether the first host can open a connection to the second. */
+  public boolean connects(int from, int to) {
+    return !isCut(from, to) && !isCut(to, from) && !blocked[from][to];
   }
 
   boolean isCut(int from, int to) {

@@ -14,7 +14,6 @@ import java.util.Map;
 import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutionException;
-import java.util.concurrent.Executor;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Future;
 import java.util.concurrent.ScheduledExecutorService;
@@ -72,6 +71,8 @@ public final class SimulatedProcess implements Platform {
   /** The lock of each condition that the Java client has created. */
   final Map<Condition, ReentrantLock> conditions = new IdentityHashMap<>();
 
+  final Monitors monitors = new Monitors();
+
   /** Counts unparks and signals. Each wakes all waiters, who must allow for spurious wakeups. */
   long wakeups;
 
@@ -111,7 +112,8 @@ public final class SimulatedProcess implements Platform {
 
   /** Runs a task soon, as if on a new thread. */
   public void start(Runnable task) {
-    long limit = random().nextInt(TASKS_PER_STALL) == 0 ? MAX_STALL_NANOS : MAX_DELAY_NANOS;
+    boolean stalls = host.isStarved() || random().nextInt(TASKS_PER_STALL) == 0;
+    long limit = stalls ? MAX_STALL_NANOS : MAX_DELAY_NANOS;
     events.after(1 + random().nextLong(limit), this, task);
   }
 
@@ -199,7 +201,7 @@ public final class SimulatedProcess implements Platform {
       var waiter = new Waiter(events.running(), condition);
       waiters.add(waiter);
       events.after(remaining, this, () -> resume(waiter));
-      events.suspend();
+      monitors.holdDuring(waiter.carrier, events::suspend);
     }
     throw new Killed();
   }
@@ -352,10 +354,5 @@ public final class SimulatedProcess implements Platform {
   @Override
   public ServerChannel newServerSocket() {
     return new SimulatedServerSocket(this);
-  }
-
-  @Override
-  public void startWrite(Executor writer, Runnable write) {
-    write.run();
   }
 }

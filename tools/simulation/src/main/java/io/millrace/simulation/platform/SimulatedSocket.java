@@ -110,7 +110,7 @@ final class SimulatedSocket extends AbstractChannel {
       @Override
       public void connect(SocketAddress remote, SocketAddress local, ChannelPromise promise) {
         int target = ((InetSocketAddress) remote).getAddress().getAddress()[3];
-        if (network.isRejected(host, target)) {
+        if (network.refuses(host, target)) {
           eventLoop().execute(() -> promise.tryFailure(new ConnectException("Connection refused")));
         } else if (network.connects(host, target)) {
           eventLoop()
@@ -181,7 +181,10 @@ final class SimulatedSocket extends AbstractChannel {
   }
 
   private boolean isHeldBack() {
-    return network.isCut(host, peer.host) || network.isSilenced(this);
+    SimulatedSocket client = parent() == null ? this : peer;
+    return network.isCut(host, peer.host)
+        || network.isSilenced(this)
+        || network.isBlocked(client.host, client.peer.host);
   }
 
   private void send(byte[] bytes) {

@@ -375,7 +375,7 @@ public final class HardStateStore implements AutoCloseable {
   }
 
   private void await(CompletableFuture<Void> durable) throws IOException {
-    Platform.current().startWrite(writer, this::writeQueued);
+    writer.execute(this::writeQueued);
     RaftPools.beforeBlocking();
     try {
       Platform.current().join(durable);
