@@ -86,6 +86,7 @@ final class ApiLayer {
             raft.replicas,
             partitions.local,
             context.diskSpace,
+            raft.network.uplink(),
             raft.peers::notUp,
             partitions.raftGroups::progress,
             context.reachedLimits,

@@ -43,6 +43,7 @@ import io.millrace.broker.replica.lifecycle.ReplicaManager;
 import io.millrace.broker.replica.lifecycle.RetentionManager;
 import io.millrace.broker.time.ClusterClock;
 import io.millrace.protocol.batch.ControlType;
+import io.millrace.protocol.message.PeerPingRequest.Symptom;
 import io.millrace.protocol.message.ReachedLimit;
 import io.millrace.protocol.message.ReplicaStatus;
 import io.netty.util.Timer;
@@ -173,7 +174,7 @@ public final class BrokerServices {
    * @param isLoading is called several times a second; it must be thread-safe and must not block
    */
   public void avoidLeadershipWhile(BooleanSupplier isLoading) {
-    broker.raft.network.lagging().addLoading(isLoading);
+    broker.raft.network.symptoms().reportWhile(Symptom.LOADING, isLoading);
   }
 
   public LocalBroker identity() {

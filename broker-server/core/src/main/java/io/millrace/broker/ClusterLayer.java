@@ -81,14 +81,7 @@ final class ClusterLayer {
                     entry, raft.isJoining(), context.directory.bootstrapVoters()),
             raft.metadataReplica::registered);
     balancer =
-        new LeaderBalancer(
-            group,
-            leaders,
-            peers::isStable,
-            raft.network.slowBrokers()::hasSlowUplink,
-            group::isFresh,
-            rpc,
-            scheduler);
+        new LeaderBalancer(group, leaders, peers::leadershipPolicy, group::isFresh, rpc, scheduler);
     var thread = new ThreadScheduler(context.executors, "coordinator");
     coordinators =
         new CoordinatorRuntime(id, group, context.clock::isSynchronized, thread, thread::close);

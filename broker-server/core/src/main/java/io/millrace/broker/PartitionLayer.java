@@ -108,7 +108,13 @@ final class PartitionLayer {
             environment.metrics());
 
     balancing = config.get(BrokerConfig.LEADER_BALANCING_ENABLED);
-    transfers = new LeaderTransfers(executors, local, replicas, raft.peers::canLead, raft.network);
+    transfers =
+        new LeaderTransfers(
+            executors,
+            local,
+            replicas,
+            raft.peers::leadershipPolicy,
+            raft.network.uplink()::handedOver);
     raftGroups =
         new LocalRaftGroups(
             self.id(),
@@ -116,7 +122,7 @@ final class PartitionLayer {
             local,
             new PeerClient(raft.network),
             transfers::move,
-            raft.peers::canLead);
+            broker -> raft.peers.leadershipPolicy().canLead(broker));
     var membership =
         new MembershipDriver(
             self.id(), metadata, raftGroups, cluster.registrar::isCaughtUp, scheduler::nowMillis);

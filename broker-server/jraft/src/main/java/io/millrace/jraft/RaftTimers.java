@@ -6,11 +6,11 @@ import com.alipay.sofa.jraft.util.timer.RaftTimerFactory;
 import com.alipay.sofa.jraft.util.timer.Timeout;
 import com.alipay.sofa.jraft.util.timer.Timer;
 import com.alipay.sofa.jraft.util.timer.TimerTask;
-import com.google.errorprone.annotations.concurrent.GuardedBy;
 import java.util.Set;
 import java.util.concurrent.ScheduledFuture;
 import java.util.concurrent.ThreadLocalRandom;
 import java.util.concurrent.TimeUnit;
+import java.util.function.BooleanSupplier;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -44,20 +44,39 @@ public final class RaftTimers implements RaftTimerFactory {
   private static final int FREQUENT_LONG_TICKS = 50;
 
   /**
-   * The time a candidate waits for votes, before up to 50% of jitter is added. JRaft would wait a
+   * The least time that a candidate waits, before up to 50% of jitter is added. JRaft would wait a
    * full election timeout, which makes split votes expensive. Raft section 5.2 only requires a
-   * randomized time well above the broadcast time. To allow for slow disks, the time doubles after
-   * each consecutive timeout.
+   * randomized time well above the broadcast time.
    */
-  static final int VOTE_MILLIS = 1000;
+  private static final int VOTE_MILLIS = 1000;
 
-  private static final int MAX_VOTE_DOUBLINGS = 3;
+  /** Keeps a candidate in its term while votes may still arrive. The methods must not block. */
+  public interface Campaigns {
+    /** Called when the node becomes a candidate, before it has stored its own vote. */
+    void began();
+
+    /** Returns for how long after that it should wait, as things stand now. */
+    long voteTimeoutMillis();
+  }
+
+  /** JRaft tells its timer factory only the name of a timer. */
+  private static final ThreadLocal<Campaigns> STARTING = new ThreadLocal<>();
 
   private static final TickTimer TICKS =
       new TickTimer("raft-ticks", TICK_MILLIS, RaftPools.timers());
   private static final Timer ELECTIONS = new SharedTimer();
   private static final Timer LEASES = new LeaseTimer();
   private static final Scheduler SCHEDULER = new SharedScheduler();
+
+  /** Runs a node's {@code init}, in which it creates its timers, and returns the result. */
+  public static boolean initNode(Campaigns campaigns, BooleanSupplier init) {
+    STARTING.set(campaigns);
+    try {
+      return init.getAsBoolean();
+    } finally {
+      STARTING.remove();
+    }
+  }
 
   @Override
   public Timer getElectionTimer(boolean shared, String name) {
@@ -66,7 +85,7 @@ public final class RaftTimers implements RaftTimerFactory {
 
   @Override
   public Timer getVoteTimer(boolean shared, String name) {
-    return new VoteTimer(); // Not shared: it tracks one group's backoff.
+    return new VoteTimer(STARTING.get());
   }
 
   @Override
@@ -112,7 +131,7 @@ public final class RaftTimers implements RaftTimerFactory {
       return timeout;
     }
 
-    TickTimer.Task schedule(Runnable timeout, long delay, TimeUnit unit) {
+    TickTimer.Task schedule(PendingTimeout timeout, long delay, TimeUnit unit) {
       boolean normal = unit.toMillis(delay) >= NORMAL_ELECTION_MILLIS;
       return TICKS.schedule(
           timeout, delay, unit, normal ? NORMAL_ELECTION_TICKS : ELECTION_LONG_TICKS);
@@ -125,35 +144,40 @@ public final class RaftTimers implements RaftTimerFactory {
   }
 
   private static final class VoteTimer extends SharedTimer {
-    @GuardedBy("this")
-    private TickTimer.@Nullable Task last;
+    private final Campaigns campaigns;
 
-    @GuardedBy("this")
-    private int doublings;
+    VoteTimer(Campaigns campaigns) {
+      this.campaigns = campaigns;
+    }
 
     @Override
-    synchronized TickTimer.Task schedule(Runnable timeout, long delay, TimeUnit unit) {
-      // Back off only if the previous timer has just fired. A decided election cancels it.
-      boolean tooShort =
-          last != null && last.isStarted() && -last.getDelay(TimeUnit.MILLISECONDS) < VOTE_MILLIS;
-      doublings = tooShort ? Math.min(MAX_VOTE_DOUBLINGS, doublings + 1) : 0;
-      last =
-          super.schedule(
-              timeout, voteMillis(unit.toMillis(delay), doublings), TimeUnit.MILLISECONDS);
-      return last;
+    TickTimer.Task schedule(PendingTimeout timeout, long delay, TimeUnit unit) {
+      campaigns.began();
+      long jittered = VOTE_MILLIS + ThreadLocalRandom.current().nextInt(VOTE_MILLIS / 2);
+      return checkEvery(Math.min(unit.toMillis(delay), jittered), timeout, System.nanoTime());
     }
-  }
 
-  static long voteMillis(long electionTimeoutMillis, int doublings) {
-    int min = VOTE_MILLIS << doublings;
-    long jittered = min + ThreadLocalRandom.current().nextInt(min / 2);
-    return doublings == 0 ? Math.min(electionTimeoutMillis, jittered) : jittered;
+    private TickTimer.Task checkEvery(long millis, PendingTimeout timeout, long startNanos) {
+      Runnable check =
+          () -> {
+            if (timeout.cancelled) {
+              return;
+            }
+            long elapsedMillis = TimeUnit.NANOSECONDS.toMillis(System.nanoTime() - startNanos);
+            if (elapsedMillis < campaigns.voteTimeoutMillis()) {
+              timeout.scheduled = checkEvery(millis, timeout, startNanos);
+            } else {
+              timeout.run();
+            }
+          };
+      return TICKS.schedule(check, millis, TimeUnit.MILLISECONDS, ELECTION_LONG_TICKS);
+    }
   }
 
   private static final class LeaseTimer extends SharedTimer {
 
     @Override
-    TickTimer.Task schedule(Runnable timeout, long delay, TimeUnit unit) {
+    TickTimer.Task schedule(PendingTimeout timeout, long delay, TimeUnit unit) {
       return scheduleRepeated(timeout, delay, unit);
     }
   }
@@ -162,6 +186,7 @@ public final class RaftTimers implements RaftTimerFactory {
     private final Timer timer;
     private final TimerTask task;
     private volatile TickTimer.@Nullable Task scheduled;
+    private volatile boolean cancelled;
 
     PendingTimeout(Timer timer, TimerTask task) {
       this.timer = timer;
@@ -195,12 +220,12 @@ public final class RaftTimers implements RaftTimerFactory {
 
     @Override
     public boolean isCancelled() {
-      TickTimer.Task own = scheduled;
-      return own != null && own.isCancelled();
+      return cancelled;
     }
 
     @Override
     public boolean cancel() {
+      cancelled = true;
       TickTimer.Task own = scheduled;
       return own != null && own.cancel(false);
     }

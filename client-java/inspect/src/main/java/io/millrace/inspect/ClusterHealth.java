@@ -285,7 +285,8 @@ public final class ClusterHealth {
           Optional.ofNullable(errors.get(id))
               .or(() -> connectivityProblem(id))
               .or(() -> diskProblem(requireNonNull(statuses.get(id)).getDisk()))
-              .or(() -> registrationProblem(id));
+              .or(() -> registrationProblem(id))
+              .or(() -> speedProblem(requireNonNull(statuses.get(id))));
     };
   }
 
@@ -322,6 +323,15 @@ public final class ClusterHealth {
       case DISK_CRITICAL -> Optional.of("disk full (" + free + "): accepting only deletions");
       default -> Optional.empty();
     };
+  }
+
+  private static Optional<String> speedProblem(BrokerStatusResponse status) {
+    if (status.getDisk().getSlow()) {
+      return Optional.of("disk slow: writes take more than 250 ms; check its load and health");
+    }
+    return status.getUplinkSaturated()
+        ? Optional.of("outgoing link saturated: it cannot replicate its share; use a faster link")
+        : Optional.empty();
   }
 
   private Optional<String> registrationProblem(int broker) {

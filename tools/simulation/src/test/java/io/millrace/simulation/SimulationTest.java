@@ -73,6 +73,25 @@ class SimulationTest {
             schedule(seed, "kill:0:8000:heal,bridge:1:45000:heal", Set.of(), Feature.RETENTION));
   }
 
+  /** The choices select the variant that slows down all disks and kills a broker. */
+  @Tag("faults")
+  @Test
+  void electionsEndOnSlowDisks() throws InterruptedException {
+    for (long seed = 1; seed <= 8; seed++) {
+      check(schedule(seed, "slow_fsync:17:45000:recover", Set.of()));
+    }
+  }
+
+  /** Each broker in turn accepts no connections from its peers. One of them leads the metadata. */
+  @Tag("faults")
+  @Test
+  void transactionsAndQueuesOutlastAFirewall() throws InterruptedException {
+    String steps = "one_way:18:45000:recover,one_way:22:45000:recover,one_way:8:45000:recover";
+    for (long seed = 1; seed <= 3; seed++) {
+      check(schedule(seed, steps, Set.of(), Feature.TRANSACTIONS, Feature.QUEUES));
+    }
+  }
+
   /** The steps hit the term of the last entry in a segment, and then force an election. */
   @Tag("faults")
   @Test

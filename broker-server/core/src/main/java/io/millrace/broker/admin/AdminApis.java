@@ -58,6 +58,7 @@ public record AdminApis(
         .addAllNetworkFaults(NetworkFaultsHandler.toWire(faults.active()))
         .addAllUnreachablePeers(status.unreachedPeers())
         .setDisk(status.disk())
+        .setUplinkSaturated(status.uplink().isBottleneck())
         .addAllNotices(status.notices())
         .addAllReachedLimits(status.reachedLimits())
         .addAllExpiringCertificates(status.expiringCertificates())

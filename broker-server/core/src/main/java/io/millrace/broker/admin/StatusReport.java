@@ -12,6 +12,7 @@ import io.millrace.broker.log.PartitionLog;
 import io.millrace.broker.log.SegmentSummary;
 import io.millrace.broker.log.segment.EpochTable;
 import io.millrace.broker.partition.Partition;
+import io.millrace.broker.peer.UplinkMonitor;
 import io.millrace.broker.raft.message.StoredHealth;
 import io.millrace.broker.replica.Replica;
 import io.millrace.broker.replica.lifecycle.LocalPartitions;
@@ -47,6 +48,7 @@ public record StatusReport(
     ReplicaManager replicas,
     LocalPartitions partitions,
     DiskSpace diskSpace,
+    UplinkMonitor uplink,
     Supplier<List<Integer>> downPeers,
     UnaryOperator<String> changes,
     List<Supplier<Stream<ReachedLimit>>> limits,
@@ -244,6 +246,7 @@ public record StatusReport(
         .setLowBytes(diskSpace.limits().lowBytes())
         .setCriticalBytes(diskSpace.limits().criticalBytes())
         .setHangs(replicas.isDiskHung())
+        .setSlow(replicas.isDiskSlow())
         .build();
   }
 

@@ -28,9 +28,6 @@ import org.jspecify.annotations.Nullable;
  */
 public final class ClusterPeers implements BrokerLiveness, AutoCloseable {
 
-  /** Minimum uptime before the balancer transfers leadership to a broker. */
-  private static final long STABLE_AFTER_MILLIS = 10_000;
-
   private final int self;
   private final DataDirectory directory;
   private final Set<Integer> configured;
@@ -117,7 +114,7 @@ public final class ClusterPeers implements BrokerLiveness, AutoCloseable {
 
   /** Returns whether a peer is up, as this broker or one of its live peers sees it. */
   public boolean isUpAnywhere(int brokerId) {
-    return isUp(brokerId) || network.links().relayTo(brokerId) != 0;
+    return network.links().hasRouteTo(brokerId);
   }
 
   /** Returns whether a peer is connected and responsive. A paused broker keeps its connections. */
@@ -130,22 +127,17 @@ public final class ClusterPeers implements BrokerLiveness, AutoCloseable {
     return network.detector().isDown(brokerId);
   }
 
-  /** Returns whether a peer is up and its disk is responsive. */
-  public boolean canLead(int brokerId) {
-    return isUp(brokerId) && !network.disks().hanging().contains(brokerId);
-  }
-
-  /**
-   * Returns whether a broker can take more leaders. A broker that has just started is still
-   * recovering and warming up, so a transfer to it would be slow.
-   */
-  public boolean isStable(int brokerId) {
-    if (network.slowBrokers().isBehind(brokerId) || network.lagging().isLoading(brokerId)) {
-      return false;
+  /** Returns who should lead, as things stand now. It visits all local replicas. */
+  public LeadershipPolicy leadershipPolicy() {
+    Map<Integer, LeadershipPolicy.Broker> up = new HashMap<>();
+    up.put(self, new LeadershipPolicy.Broker(Long.MAX_VALUE, network.symptoms().own()));
+    Collection<Integer> peers = all();
+    for (int peer : peers) {
+      if (isUp(peer)) {
+        up.put(peer, new LeadershipPolicy.Broker(upMillis(peer), network.symptoms().of(peer)));
+      }
     }
-    return brokerId == self
-        ? !network.disks().ownHangs()
-        : canLead(brokerId) && upMillis(brokerId) >= STABLE_AFTER_MILLIS;
+    return new LeadershipPolicy(self, peers.size() + 1, up, network.links().betterConnected());
   }
 
   /** Returns how long a peer has been up, or -1. */

@@ -285,7 +285,7 @@ public final class BrokerConfig {
       define(
           withDefault("leader.balancing.enabled", ConfigKey::parseBoolean, true),
           "Transfers partition leaderships until they are spread evenly over the brokers,"
-              + " and away from a broker that does not keep up. Default: true.");
+              + " and away from a broker whose outgoing link is saturated. Default: true.");
 
   public static final ConfigKey<Integer> CHECKPOINT_INTERVAL_MILLIS =
       define(

@@ -36,7 +36,10 @@ import org.slf4j.LoggerFactory;
  * backoff would delay recovery from a long outage by minutes.
  *
  * <p>Pings have no responses. Instead, each ping acknowledges the latest ping received from the
- * peer.
+ * peer. That takes the connections of both brokers, so both notice if only one of them can connect.
+ * Such a link is <em>one-way</em>. Each broker then counts the other as down and sends it no Raft
+ * message, as if the link were cut. Otherwise, a leader behind a firewall would keep its role,
+ * because Raft uses only the leader's connections, and no other broker could call it.
  *
  * <p>Thread-safe and non-blocking.
  */
@@ -73,6 +76,8 @@ public final class FailureDetector implements AutoCloseable {
 
   /** Connections are reopened when no ping has been acknowledged for this long. */
   static final long STALE_MILLIS = 5000;
+
+  private static final long STALE_NANOS = TimeUnit.MILLISECONDS.toNanos(STALE_MILLIS);
 
   /** A longer gap between ticks means that the local process was paused. */
   static final long OWN_PAUSE_MILLIS = 400;
@@ -117,6 +122,15 @@ public final class FailureDetector implements AutoCloseable {
 
     @GuardedBy("this")
     long lastWorkingNanos; // When the connections last worked or were opened.
+
+    @GuardedBy("this")
+    long ackedNanos; // When an acknowledged ping was sent, or the peer was excused from that.
+
+    volatile boolean oneWay;
+
+    Peer(long nowNanos) {
+      ackedNanos = nowNanos;
+    }
   }
 
   /** A random non-zero id that distinguishes this process from earlier runs. */
@@ -149,7 +163,7 @@ public final class FailureDetector implements AutoCloseable {
 
   /** Records any message from a broker. */
   void heard(int brokerId) {
-    Peer peer = peers.computeIfAbsent(brokerId, id -> new Peer());
+    Peer peer = peers.computeIfAbsent(brokerId, id -> new Peer(nanoClock.getAsLong()));
     peer.heardNanos = nanoClock.getAsLong();
   }
 
@@ -168,6 +182,10 @@ public final class FailureDetector implements AutoCloseable {
       // A ping sent before the last reconnect says nothing about the new connections.
       if (seenEpoch == epoch && seenNanos - peer.lastWorkingNanos > 0) {
         peer.lastWorkingNanos = seenNanos;
+      }
+      if (seenEpoch == epoch && seenNanos - peer.ackedNanos > 0) {
+        peer.ackedNanos = seenNanos;
+        peer.oneWay &= peer.heardNanos - seenNanos >= STALE_NANOS;
       }
     }
   }
@@ -231,6 +249,12 @@ public final class FailureDetector implements AutoCloseable {
     }
   }
 
+  /** Returns whether a broker has been heard for seconds without acknowledging a ping. */
+  public boolean isOneWay(int brokerId) {
+    Peer peer = peers.get(brokerId);
+    return peer != null && peer.oneWay;
+  }
+
   /** Pings all peers immediately. */
   void pingNow() {
     peers.forEach((brokerId, peer) -> ping(brokerId, peer, nanoClock.getAsLong()));
@@ -247,6 +271,7 @@ public final class FailureDetector implements AutoCloseable {
     peers.forEach(
         (brokerId, peer) -> {
           ping(brokerId, peer, now);
+          checkAcknowledgements(brokerId, peer, now, paused);
           updateState(brokerId, peer, now, paused);
           if (isStale(peer, now, paused)) {
             pinger.reconnect(brokerId);
@@ -270,11 +295,27 @@ public final class FailureDetector implements AutoCloseable {
       if (peer.state == State.NEVER_SEEN || paused) {
         peer.lastWorkingNanos = now;
       }
-      if (now - peer.lastWorkingNanos < TimeUnit.MILLISECONDS.toNanos(STALE_MILLIS)) {
+      if (now - peer.lastWorkingNanos < STALE_NANOS) {
         return false;
       }
       peer.lastWorkingNanos = now;
       return true;
+    }
+  }
+
+  /** A silent peer is simply down. When it returns, it has time for its first acknowledgement. */
+  private void checkAcknowledgements(int brokerId, Peer peer, long now, boolean paused) {
+    synchronized (peer) {
+      if (peer.oneWay) {
+        return;
+      }
+      long silenceNanos = TimeUnit.MILLISECONDS.toNanos(silenceMillis);
+      if (paused || now - peer.heardNanos >= STALE_NANOS / 2) {
+        peer.ackedNanos = now;
+      } else if (now - peer.ackedNanos >= Math.max(STALE_NANOS, silenceNanos)) {
+        peer.oneWay = true;
+        transition(brokerId, peer, State.DOWN, "connections work in only one direction");
+      }
     }
   }
 
@@ -328,7 +369,7 @@ public final class FailureDetector implements AutoCloseable {
   @GuardedBy("peer")
   private void transition(int brokerId, Peer peer, State next, String reason) {
     Listener target = listener;
-    if (target == null || peer.state == next) {
+    if (target == null || peer.state == next || (peer.oneWay && next == State.UP)) {
       return;
     }
     peer.state = next;

@@ -82,7 +82,7 @@ final class PeerConnection {
       NetworkFaults faults,
       int maxFrameBytes,
       FailureDetector detector,
-      SaturatedUplinks uplinks) {}
+      UplinkMonitor uplink) {}
 
   private enum State {
     DISCONNECTED,
@@ -153,7 +153,7 @@ final class PeerConnection {
       reopen();
     }
     if (keepsAlive) {
-      shared.uplinks().observe(brokerId, monitor.queuedMillis());
+      shared.uplink().observe(brokerId, monitor.queuedMillis());
       sendKeepAlive();
     }
   }

@@ -10,6 +10,7 @@ import io.millrace.protocol.frame.Frame;
 import io.millrace.protocol.frame.NameResolver;
 import io.millrace.protocol.message.PeerChannel;
 import io.millrace.protocol.message.PeerPingRequest;
+import io.millrace.protocol.message.PeerPingRequest.Symptom;
 import io.netty.buffer.ByteBuf;
 import io.netty.channel.EventLoop;
 import io.netty.channel.EventLoopGroup;
@@ -106,10 +107,9 @@ public final class PeerNetwork implements AutoCloseable {
   private final EventLoopGroup eventLoops;
   private final EventLoop controlLoop;
 
-  private final PeerDisks disks = new PeerDisks();
+  private final PeerSymptoms symptoms = new PeerSymptoms();
   private final PeerLinks links;
-  private final LaggingBrokers lagging;
-  private final SlowBrokers slowBrokers;
+  private final LagMonitor lag;
   private final ClusterClock clock;
   private final Map<Integer, Peer> peers = new ConcurrentHashMap<>();
   private final List<IntConsumer> connectListeners = new CopyOnWriteArrayList<>();
@@ -155,14 +155,15 @@ public final class PeerNetwork implements AutoCloseable {
             faults,
             maxFrameBytes,
             detector,
-            new SaturatedUplinks(identity.brokerId(), nowMillis));
+            new UplinkMonitor(nowMillis));
     this.eventLoops = eventLoops;
     this.controlLoop = eventLoops.next();
     this.clock = clock;
     this.links = new PeerLinks(identity.brokerId(), this::isUp);
-    this.lagging = new LaggingBrokers(identity.brokerId(), nowMillis);
-    this.slowBrokers =
-        new SlowBrokers(identity.brokerId(), links::reachable, lagging, context.uplinks());
+    this.lag = new LagMonitor(nowMillis);
+    symptoms.reportWhile(Symptom.LAG, lag::lags);
+    symptoms.reportWhile(Symptom.STANDING_QUEUES, context.uplink()::hasStandingQueues);
+    symptoms.reportWhile(Symptom.SATURATED_UPLINK, context.uplink()::isSaturated);
   }
 
   public LocalIdentity identity() {
@@ -235,16 +236,16 @@ public final class PeerNetwork implements AutoCloseable {
     detector.pingNow();
   }
 
-  public PeerDisks disks() {
-    return disks;
+  public PeerSymptoms symptoms() {
+    return symptoms;
   }
 
-  public LaggingBrokers lagging() {
-    return lagging;
+  public LagMonitor lag() {
+    return lag;
   }
 
-  public SlowBrokers slowBrokers() {
-    return slowBrokers;
+  public UplinkMonitor uplink() {
+    return context.uplink();
   }
 
   public PeerLinks links() {
@@ -257,9 +258,7 @@ public final class PeerNetwork implements AutoCloseable {
 
   /** Handles a ping from a peer. */
   public void pinged(int brokerId, PeerPingRequest ping) {
-    disks.update(brokerId, ping.getDiskLow(), ping.getDiskHangs());
-    lagging.update(brokerId, ping.getLeadersAhead(), ping.getLoading());
-    context.uplinks().update(brokerId, ping.getUplinkSaturated());
+    symptoms.update(brokerId, ping.getSymptomsList());
     links.update(brokerId, ping.getReachableList());
     if (ping.getClockMillis() != 0) {
       clock.updatePeer(
@@ -357,11 +356,7 @@ public final class PeerNetwork implements AutoCloseable {
                 .setSentNanos(sentNanos)
                 .setSeenProcessEpoch(seenEpoch)
                 .setSeenNanos(seenNanos)
-                .setDiskLow(disks.ownIsLow())
-                .setDiskHangs(disks.ownHangs())
-                .setLeadersAhead(lagging.leadersAheadOf(identity().brokerId()))
-                .setLoading(lagging.isLoading(identity().brokerId()))
-                .setUplinkSaturated(context.uplinks().contains(identity().brokerId()))
+                .addAllSymptoms(symptoms.own())
                 .addAllReachable(links.reachable())
                 .setClockMillis(time.localWallMillis())
                 .setClusterMillis(time.clusterMillis())

@@ -18,7 +18,7 @@ package io.millrace.broker.peer;
  * so every {@link #REPORT_MILLIS}, because its response may be minutes away.
  *
  * <p>It also measures for how long a queue has been standing on the connection, which then makes
- * progress but delays every keep-alive; see {@link SaturatedUplinks}.
+ * progress but delays every keep-alive; see {@link UplinkMonitor}.
  *
  * <p>Not thread-safe.
  */
@@ -53,7 +53,7 @@ public final class ProgressMonitor {
    */
   void keepAliveReturned(long roundTripMillis, boolean sentWhileIdle) {
     baseMillis = sentWhileIdle ? roundTripMillis : Math.min(baseMillis, roundTripMillis);
-    if (roundTripMillis - baseMillis < SaturatedUplinks.QUEUE_DELAY_MILLIS) {
+    if (roundTripMillis - baseMillis < UplinkMonitor.QUEUE_DELAY_MILLIS) {
       queuedTicks = 0;
     }
   }

@@ -2,13 +2,16 @@ package io.millrace.broker.replica;
 
 import com.alipay.sofa.jraft.core.State;
 import io.millrace.broker.peer.PeerNetwork;
+import io.millrace.broker.peer.PeerSymptoms;
 import io.millrace.broker.raft.election.ElectionPolicy;
 import io.millrace.jraft.DynamicTimeouts;
+import io.millrace.jraft.RaftTimers;
+import io.millrace.protocol.message.PeerPingRequest.Symptom;
 import java.util.List;
 
 /** Connects an {@link ElectionPolicy} to a JRaft node and the failure detector. Decides nothing. */
 record ElectionAdapter(Replica replica, PeerNetwork network)
-    implements ElectionPolicy.Node, ElectionPolicy.Brokers {
+    implements ElectionPolicy.Node, ElectionPolicy.Brokers, RaftTimers.Campaigns {
 
   static ElectionPolicy newPolicy(Replica replica, RaftContext context) {
     var config =
@@ -35,6 +38,11 @@ record ElectionAdapter(Replica replica, PeerNetwork network)
   @Override
   public boolean isVoter() {
     return replica.members().isVoter();
+  }
+
+  @Override
+  public boolean hasStopped() {
+    return !replica.nodeState().isActive();
   }
 
   @Override
@@ -75,6 +83,18 @@ record ElectionAdapter(Replica replica, PeerNetwork network)
 
   @Override
   public boolean hasUsableDisk(int broker) {
-    return !network.disks().hanging().contains(broker) && !network.disks().low().contains(broker);
+    PeerSymptoms symptoms = network.symptoms();
+    return !symptoms.peersWith(Symptom.HUNG_DISK).contains(broker)
+        && !symptoms.peersWith(Symptom.LOW_DISK).contains(broker);
+  }
+
+  @Override
+  public void began() {
+    replica.electionPolicy().campaignBegan();
+  }
+
+  @Override
+  public long voteTimeoutMillis() {
+    return replica.electionPolicy().voteTimeoutMillis();
   }
 }

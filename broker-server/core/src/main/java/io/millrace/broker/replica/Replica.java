@@ -169,7 +169,8 @@ public final class Replica implements RaftGroup {
   public void stop() {
 
     context.requests().remove(spec.groupId());
-    if (isLeader() || hasLed) {
+    // The others may be waiting for this replica as their leader or as a candidate.
+    if (hasLed || metaStorage.getVotedFor().equals(spec.self())) {
       members.announceResignation();
     }
     node.shutdown();
@@ -185,6 +186,10 @@ public final class Replica implements RaftGroup {
   /** Returns the name used in logs and errors, such as {@code orders-2}. */
   public String name() {
     return spec.displayName();
+  }
+
+  boolean isSuspected(int brokerId) {
+    return context.network().detector().isDown(brokerId);
   }
 
   void setLeader(int brokerId) {

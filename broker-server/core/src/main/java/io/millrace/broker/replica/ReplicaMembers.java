@@ -19,6 +19,7 @@ import io.millrace.broker.raft.storage.ConfigurationHistory;
 import io.millrace.broker.raft.transport.PeerIds;
 import io.millrace.common.ErrorCode;
 import io.millrace.jraft.NodeHooks;
+import io.millrace.protocol.message.PeerPingRequest.Symptom;
 import java.util.Collection;
 import java.util.Comparator;
 import java.util.List;
@@ -201,7 +202,7 @@ public final class ReplicaMembers {
 
   /** See {@link RaftGroup#votersLowOnSpace}. */
   List<Integer> votersLowOnSpace() {
-    Set<Integer> low = network.disks().low();
+    Set<Integer> low = network.symptoms().peersWith(Symptom.LOW_DISK);
     if (low.isEmpty()) {
       return List.of();
     }

@@ -3,11 +3,12 @@ package io.millrace.broker.replica;
 import com.alipay.sofa.jraft.conf.Configuration;
 import com.alipay.sofa.jraft.core.NodeImpl;
 import com.alipay.sofa.jraft.core.State;
+import com.alipay.sofa.jraft.rpc.RpcRequests.RequestVoteRequest;
 import io.millrace.broker.common.Probe;
 import io.millrace.broker.log.FsyncPolicy;
 import io.millrace.broker.log.PartitionLog;
 import io.millrace.broker.log.segment.CorruptLogException;
-import io.millrace.broker.peer.LaggingBrokers;
+import io.millrace.broker.peer.LagMonitor;
 import io.millrace.broker.raft.ReplicaStateMachine;
 import io.millrace.broker.raft.StateMachineFactory;
 import io.millrace.broker.raft.checkpoint.Checkpointer;
@@ -24,6 +25,7 @@ import io.millrace.broker.raft.transport.NodeMessages;
 import io.millrace.broker.raft.transport.RaftNodeOptions;
 import io.millrace.jraft.JRaftRuntime;
 import io.millrace.jraft.NodeHooks;
+import io.millrace.jraft.RaftTimers;
 import java.io.IOException;
 import java.util.function.Consumer;
 import org.slf4j.Logger;
@@ -121,12 +123,13 @@ public final class ReplicaWiring {
     String vote = replica.metaStorage.getVotedFor().toString();
     Probe.current()
         .starts(spec.groupId(), spec.self().toString(), replica.term(), vote, log.lastIndex());
-    if (!node.init(options(storage, snapshots))) {
+    var campaigns = new ElectionAdapter(replica, context.network());
+    if (!RaftTimers.initNode(campaigns, () -> node.init(options(storage, snapshots)))) {
       // Do not join: that would hang for a node that failed to initialize.
       node.shutdown();
       throw new IOException("JRaft failed to start; set MILLRACE_RAFT_LOG_LEVEL=INFO for details");
     }
-    LaggingBrokers.ReplicaLag lag = context.network().lagging().newReplica();
+    LagMonitor.ReplicaLag lag = context.network().lag().newReplica();
     NodeMessages messages =
         new NodeMessages(
             spec.self(),
@@ -134,10 +137,10 @@ public final class ReplicaWiring {
             new AppendEntriesGuard(new GuardView(), failure::diverged),
             new InstallSnapshotGuard(new GuardView()),
             context.diskSpace(),
-            this::preVoteRequested,
+            this::voteRequested,
             (request, response) -> elections.voteAnswered(replica, request, response),
             log::requireFsyncUpTo,
-            (leader, committed) -> lag.observe(log.lastIndex(), leader, committed),
+            committed -> lag.observe(log.lastIndex(), committed),
             replica::onCaughtUp);
     context.requests().add(spec.groupId(), messages);
     LOG.info(
@@ -168,7 +171,7 @@ public final class ReplicaWiring {
             new FollowerFlows(context, replica.members(), leader),
             // A heartbeat commits only the entries that its recipient has acknowledged.
             replica.bridge::announceCommitIndex,
-            policy::followerResponded,
+            policy,
             elections::campaigned,
             () -> log.config().fsync() == FsyncPolicy.ALWAYS);
     RaftNodeOptions options = new RaftNodeOptions(group);
@@ -186,9 +189,13 @@ public final class ReplicaWiring {
     return options;
   }
 
-  private void preVoteRequested(int candidate, long nextTerm) {
-    context.quiescentFollowers().campaigned(spec.groupId());
-    policy.preVoteRequested(candidate, nextTerm);
+  private void voteRequested(int candidate, RequestVoteRequest request) {
+    if (request.getPreVote()) {
+      context.quiescentFollowers().campaigned(spec.groupId());
+      policy.preVoteRequested(candidate, request.getTerm());
+    } else {
+      policy.voteRequested(candidate, request.getTerm());
+    }
   }
 
   private void failed(String reason, Consumer<String> owner) {

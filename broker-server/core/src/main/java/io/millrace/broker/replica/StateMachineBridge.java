@@ -160,6 +160,7 @@ final class StateMachineBridge extends StateMachineAdapter {
   public void onLeaderStart(long term) {
     Probe.mark(Mark.ELECTION);
     Probe.current().leads(replica.spec().groupId(), replica.spec().self().toString(), term);
+    replica.electionPolicy().leaderElected(term);
     elections.add(Kind.STARTED_LEADING, term, 0, "");
     if (replica.onLeaderStart(term)) {
       replica.setLeader(replica.brokerId());
@@ -181,6 +182,7 @@ final class StateMachineBridge extends StateMachineAdapter {
   public void onStartFollowing(LeaderChangeContext context) {
     int leader = PeerIds.brokerOf(context.getLeaderId());
     replica.setLeader(leader);
+    replica.electionPolicy().leaderElected(context.getTerm());
     elections.add(Kind.STARTED_FOLLOWING, context.getTerm(), leader, "");
     stateMachine.leaderChanged(leader, context.getTerm());
   }
@@ -188,7 +190,11 @@ final class StateMachineBridge extends StateMachineAdapter {
   @Override
   public void onStopFollowing(LeaderChangeContext context) {
     int leader = PeerIds.brokerOf(context.getLeaderId());
-    String reason = context.getStatus().getErrorMsg();
+    boolean timedOut = context.getStatus().getRaftError() == RaftError.ERAFTTIMEDOUT;
+    String reason =
+        timedOut && replica.isSuspected(leader)
+            ? "the failure detector has reported that broker as down"
+            : context.getStatus().getErrorMsg();
     elections.add(Kind.STOPPED_FOLLOWING, context.getTerm(), leader, reason);
     replica.setLeader(0);
     stateMachine.leaderChanged(0, context.getTerm());

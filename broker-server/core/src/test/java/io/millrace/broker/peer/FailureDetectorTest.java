@@ -20,11 +20,15 @@ class FailureDetectorTest {
   private static final int SILENT_TICKS =
       (int) (SILENCE_MILLIS / FailureDetector.PING_INTERVAL_MILLIS);
 
+  private static final int STALE_TICKS =
+      (int) (FailureDetector.STALE_MILLIS / FailureDetector.PING_INTERVAL_MILLIS);
+
   private final List<String> events = new ArrayList<>();
   private final Set<Integer> responding = new HashSet<>();
   private final List<Integer> pinged = new ArrayList<>();
   private final List<Integer> reconnected = new ArrayList<>();
   private final Map<Integer, List<Long>> lastSeen = new HashMap<>();
+  private boolean acknowledging = true;
   private long ownLife;
   private long nowNanos = Long.MAX_VALUE - TimeUnit.SECONDS.toNanos(1); // The clock wraps round.
   private final FailureDetector detector =
@@ -64,7 +68,9 @@ class FailureDetectorTest {
     pinged.add(brokerId);
     ownLife = life;
     lastSeen.put(brokerId, List.of(seenLife, seenNanos));
-    if (responding.contains(brokerId)) {
+    if (responding.contains(brokerId) && acknowledging) {
+      detector.pinged(brokerId, 7, sentNanos, life, sentNanos);
+    } else if (responding.contains(brokerId)) {
       detector.heard(brokerId);
     }
   }
@@ -153,8 +159,8 @@ class FailureDetectorTest {
   @Test
   void reconnectsWhenPingsAreNotAcknowledged() {
     connected(2, 3);
-    int staleTicks = (int) (FailureDetector.STALE_MILLIS / FailureDetector.PING_INTERVAL_MILLIS);
-    for (int i = 0; i < staleTicks - 1; i++) {
+    acknowledging = false;
+    for (int i = 0; i < STALE_TICKS - 1; i++) {
       long sentNanos =
           nowNanos + TimeUnit.MILLISECONDS.toNanos(FailureDetector.PING_INTERVAL_MILLIS);
       ticks(1);
@@ -164,7 +170,7 @@ class FailureDetectorTest {
     // Broker 2 sends but receives nothing. Broker 3 is healthy.
     ticks(1);
     assertThat(reconnected).containsExactly(2);
-    ticks(staleTicks - 2);
+    ticks(STALE_TICKS - 2);
     assertThat(reconnected).containsExactly(2);
     ticks(2);
     assertThat(reconnected).containsExactlyInAnyOrder(2, 3, 2);
@@ -173,12 +179,44 @@ class FailureDetectorTest {
     detector.connected(2);
     detector.pinged(2, 8, 1, ownLife, nowNanos - TimeUnit.MINUTES.toNanos(1));
     reconnected.clear();
-    ticks(staleTicks - 1);
+    ticks(STALE_TICKS - 1);
     passMillis(10 * FailureDetector.STALE_MILLIS);
-    ticks(staleTicks - 1);
+    ticks(STALE_TICKS - 1);
     assertThat(reconnected).doesNotContain(2);
     ticks(2);
     assertThat(reconnected).contains(2);
+  }
+
+  @Test
+  void brokerThatIsHeardButAcknowledgesNoPingIsDownUntilItDoes() {
+    connected(2);
+    acknowledging = false;
+    ticks(STALE_TICKS + 1);
+    assertThat(detector.isOneWay(2)).isTrue();
+
+    detector.connected(2); // This broker's own connections work.
+    responding.remove(2);
+    ticks(STALE_TICKS);
+    responding.add(2);
+    ticks(STALE_TICKS);
+    assertThat(events).containsExactly("up 2", "down 2: connections work in only one direction");
+
+    acknowledging = true;
+    ticks(1);
+    assertThat(detector.isOneWay(2)).isFalse();
+    assertThat(events).endsWith("up 2");
+  }
+
+  @Test
+  void brokerThatReturnsAfterAnOutageIsUpBeforeItsFirstAcknowledgement() {
+    connected(2);
+    responding.remove(2);
+    ticks(2 * STALE_TICKS);
+
+    acknowledging = false;
+    responding.add(2);
+    ticks(SILENT_TICKS);
+    assertThat(detector.isDown(2)).isFalse();
   }
 
   @Test
@@ -194,11 +232,11 @@ class FailureDetectorTest {
   }
 
   @Test
-  void anyMessageProvesLiveness() {
+  void anyMessageProvesLivenessWhileAnAcknowledgementIsLate() {
     connected(2);
     events.clear();
     responding.remove(2);
-    for (int i = 0; i < 50; i++) {
+    for (int i = 0; i < STALE_TICKS / SILENT_TICKS; i++) {
       ticks(SILENT_TICKS - 1);
       detector.heard(2);
     }
@@ -313,6 +351,7 @@ class FailureDetectorTest {
   @Test
   void ignoresAcksForAnEarlierProcess() {
     connected(2);
+    acknowledging = false;
     for (long i = 0; i < FailureDetector.STALE_MILLIS / FailureDetector.PING_INTERVAL_MILLIS; i++) {
       ticks(1);
       detector.pinged(2, 9, i, ownLife + 1, nowNanos);

@@ -64,7 +64,7 @@ class ProgressMonitorTest {
     stallsIn(SILENT_TICKS - 1, true);
     respondFor(1, 5000);
 
-    assertThat(monitor.queuedMillis()).isLessThan(SaturatedUplinks.REPORT_AFTER_MILLIS);
+    assertThat(monitor.queuedMillis()).isLessThan(UplinkMonitor.REPORT_AFTER_MILLIS);
   }
 
   @Test

@@ -68,7 +68,7 @@ class MetadataLogIT {
   }
 
   @Test
-  void trimsTheLogAndResyncsLaggingBrokers() throws Exception {
+  void trimsTheLogAndResyncsLagMonitor() throws Exception {
     cluster.stop(3);
     long max = 0;
     // Concurrent changes share an entry.

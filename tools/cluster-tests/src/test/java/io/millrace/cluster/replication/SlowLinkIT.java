@@ -10,7 +10,6 @@ import io.millrace.embedded.ClusterFixture;
 import io.millrace.protocol.message.ReplicaStatus;
 import java.util.List;
 import java.util.concurrent.CopyOnWriteArrayList;
-import java.util.stream.Stream;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
@@ -54,27 +53,6 @@ class SlowLinkIT {
     limitLink();
 
     awaitRecordOnSlowBroker();
-  }
-
-  @Test
-  void slowBrokerGivesUpItsLeadershipUntilItHasCaughtUp() throws Exception {
-    createTopic("orders", 1);
-    createTopic("payments", 2);
-    createTopic("audit", 3);
-    limitLink();
-
-    for (int i = 0; i < 10; i++) {
-      send("orders");
-      send("payments");
-    }
-
-    cluster.await("a transfer from broker 3", () -> cluster.leaderOf("audit", 0) != 3);
-    cluster.heal();
-    cluster.await(
-        "a transfer to broker 3",
-        () ->
-            Stream.of("orders", "payments", "audit")
-                .anyMatch(topic -> cluster.leaderOf(topic, 0) == 3));
   }
 
   /**

@@ -24,10 +24,9 @@ public final class LeaderBalancePlanner {
   /**
    * A partition that has a leader.
    *
-   * @param replicas broker ids, preferred leader first
-   * @param movable whether its leadership may be transferred now
+   * @param targets the brokers to which its leadership may be transferred now
    */
-  public record Candidate(RaftGroupId key, int leader, List<Integer> replicas, boolean movable) {}
+  public record Candidate(RaftGroupId key, int leader, int preferred, List<Integer> targets) {}
 
   public record Move(RaftGroupId key, int from, int to) {}
 
@@ -38,10 +37,7 @@ public final class LeaderBalancePlanner {
     Move best = null;
     long bestScore = 0;
     for (Candidate partition : partitions) {
-      if (!partition.movable()) {
-        continue;
-      }
-      for (int to : partition.replicas()) {
+      for (int to : partition.targets()) {
         long score = score(partition, to, counts);
         if (score > bestScore
             || (score == bestScore && best != null && isBefore(partition, to, best))) {
@@ -59,8 +55,8 @@ public final class LeaderBalancePlanner {
       return 0;
     }
     int difference = requireNonNull(counts.get(partition.leader())) - counts.getOrDefault(to, 0);
-    boolean preferred = to == partition.replicas().get(0);
-    boolean fromPreferred = partition.leader() == partition.replicas().get(0);
+    boolean preferred = to == partition.preferred();
+    boolean fromPreferred = partition.leader() == partition.preferred();
     if (difference >= 2) {
       return 4L * difference + (preferred ? 2 : 0) + (fromPreferred ? 0 : 1);
     }

@@ -2,6 +2,7 @@ package io.millrace.broker.cluster.controller;
 
 import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.millrace.broker.cluster.LeaderDirectory;
+import io.millrace.broker.cluster.LeadershipPolicy;
 import io.millrace.broker.cluster.metadata.MetadataRaftGroup;
 import io.millrace.broker.cluster.metadata.state.PartitionEntry;
 import io.millrace.broker.cluster.metadata.state.RaftGroupId;
@@ -16,7 +17,7 @@ import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.function.BooleanSupplier;
-import java.util.function.IntPredicate;
+import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -44,8 +45,7 @@ public final class LeaderBalancer implements LeaderDirectory.Listener, AutoClose
 
   private final MetadataRaftGroup metadataGroup;
   private final LeaderDirectory leaders;
-  private final IntPredicate reachable;
-  private final IntPredicate hasSlowUplink;
+  private final Supplier<LeadershipPolicy> policy;
   private final BooleanSupplier active;
   private final LeaderMover mover;
   private final Scheduler scheduler;
@@ -74,22 +74,18 @@ public final class LeaderBalancer implements LeaderDirectory.Listener, AutoClose
   /**
    * Creates a balancer.
    *
-   * @param reachable whether a broker can take more leaders
-   * @param hasSlowUplink whether a broker's outgoing link has lately been too slow for its leaders
    * @param active whether this broker is the current metadata leader
    */
   public LeaderBalancer(
       MetadataRaftGroup metadataGroup,
       LeaderDirectory leaders,
-      IntPredicate reachable,
-      IntPredicate hasSlowUplink,
+      Supplier<LeadershipPolicy> policy,
       BooleanSupplier active,
       LeaderMover mover,
       Scheduler scheduler) {
     this.metadataGroup = metadataGroup;
     this.leaders = leaders;
-    this.reachable = reachable;
-    this.hasSlowUplink = hasSlowUplink;
+    this.policy = policy;
     this.active = active;
     this.mover = mover;
     this.scheduler = scheduler;
@@ -168,34 +164,28 @@ public final class LeaderBalancer implements LeaderDirectory.Listener, AutoClose
   @GuardedBy("this")
   private List<LeaderBalancePlanner.Candidate> candidates() {
     List<LeaderBalancePlanner.Candidate> candidates = new ArrayList<>();
-    IntPredicate canLead = memoize(reachable);
-    IntPredicate isSlow = memoize(hasSlowUplink);
+    LeadershipPolicy brokers = policy.get();
     for (TopicEntry topic : metadataGroup.state().topics()) {
       for (int p = 0; p < topic.partitions().size(); p++) {
         PartitionEntry partition = topic.partitions().get(p);
-        List<ReplicaEntry> replicas = partition.voters();
         RaftGroupId key = new RaftGroupId(topic.id(), p);
         int leader = leaders.leader(topic.id(), p).broker();
         if (leader != 0) {
+          // A reassignment transfers leadership itself.
           boolean movable =
-              !pausedUntil.containsKey(key)
-                  // A reassignment transfers leadership itself.
-                  && !partition.isChanging()
-                  && replicas.stream().allMatch(r -> r.started() && canLead.test(r.broker()));
-          // A broker with a slow uplink would only hand the partition over again.
-          List<Integer> possibleLeaders =
-              partition.voterBrokers().stream().filter(broker -> !isSlow.test(broker)).toList();
-          candidates.add(new LeaderBalancePlanner.Candidate(key, leader, possibleLeaders, movable));
+              brokers.isStable(leader) && !pausedUntil.containsKey(key) && !partition.isChanging();
+          List<Integer> targets =
+              partition.voters().stream()
+                  .filter(
+                      voter -> movable && voter.started() && brokers.mayGetLeaders(voter.broker()))
+                  .map(ReplicaEntry::broker)
+                  .toList();
+          int preferred = partition.voterBrokers().get(0);
+          candidates.add(new LeaderBalancePlanner.Candidate(key, leader, preferred, targets));
         }
       }
     }
     return candidates;
-  }
-
-  /** Tests each broker only once, because a test may visit all replicas or all peers. */
-  private static IntPredicate memoize(IntPredicate test) {
-    Map<Integer, Boolean> tested = new HashMap<>();
-    return broker -> tested.computeIfAbsent(broker, test::test);
   }
 
   private void handleResult(

@@ -10,8 +10,6 @@ import java.util.concurrent.ScheduledExecutorService;
 import java.util.concurrent.TimeUnit;
 import java.util.function.LongSupplier;
 import java.util.function.Supplier;
-import org.slf4j.Logger;
-import org.slf4j.LoggerFactory;
 
 /**
  * Passes failures, starts and the time to the {@link ElectionPolicy} of each replica on a broker.
@@ -25,13 +23,16 @@ public final class ElectionDriver implements AutoCloseable {
   private static final int MILLIS_PER_GROUP = 2;
 
   private static final int TICK_MILLIS = 100;
-
-  private static final Logger LOG = LoggerFactory.getLogger(ElectionDriver.class);
+  private static final int SCAN_MILLIS = 3000;
 
   private final Supplier<List<ElectionPolicy>> replicas;
   private final ScheduledExecutorService scheduler;
   private final LongSupplier nowMillis;
   private final Set<ElectionPolicy> ticking = new LinkedHashSet<>();
+  private final ElectionWave wave = new ElectionWave();
+
+  /** The replicas that knew no leader at the last scan. */
+  private Set<ElectionPolicy> leaderless = Set.of();
 
   /**
    * Takes ownership of the scheduler. It must have one thread, and discard tasks once shut down.
@@ -43,11 +44,13 @@ public final class ElectionDriver implements AutoCloseable {
     this.replicas = replicas;
     this.scheduler = scheduler;
     this.nowMillis = nowMillis;
+    scheduler.scheduleWithFixedDelay(this::scan, SCAN_MILLIS, SCAN_MILLIS, TimeUnit.MILLISECONDS);
   }
 
   /** Begins fast elections in the groups that the failed broker led, and in leaderless groups. */
   public void brokerDown(int broker) {
-    scheduler.execute(() -> begin(needingLeader(broker), broker));
+    scheduler.execute(
+        () -> begin(needingLeader(broker), broker, "broker " + broker + " went down"));
   }
 
   /** Begins fast elections in leaderless groups, which may have a quorum again. */
@@ -55,31 +58,30 @@ public final class ElectionDriver implements AutoCloseable {
     scheduler.execute(
         () -> {
           ticking.forEach(replica -> replica.brokerReturned(broker, nowMillis.getAsLong()));
-          begin(needingLeader(NO_BROKER), NO_BROKER);
+          begin(needingLeader(NO_BROKER), NO_BROKER, "broker " + broker + " came up");
         });
   }
 
   /** Lets a replica that has just started campaign early if no leader contacts it. */
   public void started(ElectionPolicy replica) {
-    scheduler.execute(() -> begin(List.of(replica), NO_BROKER));
+    scheduler.execute(() -> begin(List.of(replica), NO_BROKER, "replicas started"));
   }
 
   private List<ElectionPolicy> needingLeader(int failedBroker) {
     // Use the same order on every broker, so that the replicas of a group time out together.
-    List<ElectionPolicy> found =
-        replicas.get().stream()
-            .filter(replica -> replica.needsLeader(failedBroker))
-            .sorted(Comparator.comparing(ElectionPolicy::group))
-            .toList();
-    if (!found.isEmpty()) {
-      LOG.info("Starting fast elections in {} leaderless Raft groups", found.size());
-    }
-    return found;
+    return replicas.get().stream()
+        .filter(replica -> replica.needsLeader(failedBroker))
+        .sorted(Comparator.comparing(ElectionPolicy::group))
+        .toList();
   }
 
-  private void begin(List<ElectionPolicy> affected, int failedBroker) {
-    boolean tickIsScheduled = !ticking.isEmpty();
+  private void begin(List<ElectionPolicy> affected, int failedBroker, String cause) {
+    if (affected.isEmpty()) {
+      return;
+    }
+    boolean tickIsScheduled = needsTicks();
     long now = nowMillis.getAsLong();
+    wave.add(affected, cause, now);
     int ahead = (int) ticking.stream().filter(ElectionPolicy::hasFastTimer).count();
     for (ElectionPolicy replica : affected) {
       replica.beginFastElection(failedBroker, ahead++ * MILLIS_PER_GROUP, now);
@@ -90,14 +92,34 @@ public final class ElectionDriver implements AutoCloseable {
     }
   }
 
+  /** Adds the elections that no broker's failure has caused to the wave, unless they are short. */
+  private void scan() {
+    List<ElectionPolicy> found = needingLeader(NO_BROKER);
+    List<ElectionPolicy> lasting =
+        found.stream().filter(each -> leaderless.contains(each) && !wave.contains(each)).toList();
+    leaderless = Set.copyOf(found);
+    if (!lasting.isEmpty()) {
+      boolean tickIsScheduled = needsTicks();
+      wave.add(lasting, "leaders fell silent or stepped down", nowMillis.getAsLong());
+      if (!tickIsScheduled) {
+        scheduleTick();
+      }
+    }
+  }
+
   private void tick() {
     long now = nowMillis.getAsLong();
     ticking.removeIf(replica -> !replica.tick(now));
+    wave.tick(now);
     scheduleTick();
   }
 
+  private boolean needsTicks() {
+    return !ticking.isEmpty() || wave.isOpen();
+  }
+
   private void scheduleTick() {
-    if (!ticking.isEmpty()) {
+    if (needsTicks()) {
       scheduler.schedule(this::tick, TICK_MILLIS, TimeUnit.MILLISECONDS);
     }
   }

@@ -40,9 +40,24 @@ import org.jspecify.annotations.Nullable;
  *                                 +-----------------&gt;  LEADING (10 s)  ------+
  * </pre>
  *
- * <p>A replica starts in FAST_ELECTION, or in AWAITING_PREFERRED_LEADER if its partition is new.
- * The state is not stored: {@link #state} derives it. A fast election also ends if the failed
+ * <p>Both kinds of election pass through AWAITING_CANDIDATE if another replica asks for votes
+ * first. A replica starts in FAST_ELECTION, or in AWAITING_PREFERRED_LEADER if its partition is
+ * new. The state is not stored: {@link #state} derives it. A fast election also ends if the failed
  * broker returns.
+ *
+ * <p>The same idea lets an election end on slow disks. A vote takes six fsyncs in a row, so with a
+ * fixed timeout each campaign would depose the previous one:
+ *
+ * <pre>
+ * candidate                         voter                        each fsync takes 0.4 s
+ * 0.0 s   stores its own vote
+ * 0.8 s   asks for votes      -&gt;    stores the term, and then its vote
+ * 1.2 s   gives up
+ * 2.4 s   ignores the vote    &lt;-    grants it, and campaigns for the next term
+ * </pre>
+ *
+ * <p>So a candidate waits for the voters whose brokers are up, and those are AWAITING_CANDIDATE.
+ * Both wait for at most the group's {@linkplain #backoffMillis backoff}.
  *
  * <p>The Raft node has a repeating timer. Whenever that fires, the node campaigns if its leader has
  * been silent for {@link #electionTimeoutMillis}. Until then it also rejects the pre-votes of
@@ -72,7 +87,7 @@ public final class ElectionPolicy {
   /** Gives an existing leader time to contact a replica or a broker that has just started. */
   private static final int TIMEOUT_AFTER_START_MILLIS = 300;
 
-  /** The node also waits this long for the responses to its pre-vote requests. */
+  /** The node starts its pre-vote again after this time, so the first round should fit into it. */
   private static final int MIN_HEAD_START_TIMEOUT_MILLIS = 100;
 
   /** Long enough for the previous rank to complete a pre-vote and a vote. */
@@ -82,8 +97,8 @@ public final class ElectionPolicy {
   private static final int FAST_JITTER_MILLIS = 20;
 
   /**
-   * The rank delay doubles after each such interval without a leader. Otherwise candidates with
-   * slow disks would keep deposing each other.
+   * The rank delay doubles after each such interval without a leader. That limits the pre-votes
+   * while no majority is there to grant them.
    */
   private static final int BACKOFF_INTERVAL_MILLIS = 1000;
 
@@ -91,6 +106,11 @@ public final class ElectionPolicy {
   private static final int MAX_DOUBLINGS = 3;
 
   private static final int MAX_FAST_ELECTION_MILLIS = 8000;
+
+  /** Enough for an election in which each fsync takes a second, and waits for another group's. */
+  private static final int MIN_BACKOFF_MILLIS = 15_000;
+
+  private static final int MAX_BACKOFF_DOUBLINGS = 2;
 
   static final int NO_BROKER = 0;
 
@@ -108,6 +128,8 @@ public final class ElectionPolicy {
     QUIESCENT,
     /** The group probably has no leader. Its replicas campaign at once, in the order of rank. */
     FAST_ELECTION,
+    /** Another replica has asked for votes. Its broker is up, and it has not given up. */
+    AWAITING_CANDIDATE,
     /** Plain Raft. This also covers a leadership transfer, which blocks writes until it ends. */
     NORMAL_ELECTION,
     LEADING
@@ -121,6 +143,8 @@ public final class ElectionPolicy {
     boolean isFollower();
 
     boolean isVoter();
+
+    boolean hasStopped();
 
     long term();
 
@@ -177,6 +201,8 @@ public final class ElectionPolicy {
   /** The node's timer, and the timeout that applies unless it is extended. */
   private record Timer(int timeoutMillis, int intervalMillis, int jitterMillis) {}
 
+  private record Candidate(int broker, long term) {}
+
   private final Config config;
   private final Node node;
   private final Brokers brokers;
@@ -184,6 +210,14 @@ public final class ElectionPolicy {
   private final Set<Integer> stoppedFollowers = ConcurrentHashMap.newKeySet();
   private volatile long resignedTerm;
   private volatile Timer timer;
+
+  /** The last term that is known to have had a leader, or else the one at the start. */
+  private volatile long ledTerm;
+
+  private volatile Candidate candidate = new Candidate(NO_BROKER, 0);
+
+  /** The voters whose requests have had an outcome in this replica's latest campaign. */
+  private final Set<Integer> respondedVoters = ConcurrentHashMap.newKeySet();
 
   /** Is kept after a leader has won, because a late candidate can still depose that leader. */
   private @Nullable FastElection fastElection;
@@ -195,6 +229,7 @@ public final class ElectionPolicy {
     this.normalTimer =
         new Timer(config.normalTimeoutMillis(), config.normalTimeoutMillis(), NORMAL_JITTER_MILLIS);
     this.timer = normalTimer;
+    this.ledTerm = node.term();
   }
 
   // Decisions
@@ -212,6 +247,12 @@ public final class ElectionPolicy {
           node.hasAppliedAll() && brokers.upMillis(node.leader()) >= EXTENDED_TIMEOUT_MILLIS;
       return quiescent ? State.QUIESCENT : State.FOLLOWING;
     }
+    Candidate latest = candidate;
+    if (node.isFollower()
+        && isUp(latest.broker)
+        && latest.term > Math.max(ledTerm, node.term() - 1)) {
+      return State.AWAITING_CANDIDATE;
+    }
     return hasFastTimer() ? State.FAST_ELECTION : State.NORMAL_ELECTION;
   }
 
@@ -222,12 +263,36 @@ public final class ElectionPolicy {
         switch (state()) {
           case FAST_ELECTION, NORMAL_ELECTION -> shortest;
           case AWAITING_PREFERRED_LEADER -> extendedTimeoutFor(config.preferredLeader());
+          case AWAITING_CANDIDATE -> backoffFor(candidate.broker);
           case FOLLOWING -> extendedTimeoutFor(node.leader());
           // The last heartbeat may already be old when a stall begins.
           case QUIESCENT -> extendedTimeoutFor(node.leader()) + QUIESCENT_HEARTBEAT_MILLIS;
           case LEADING -> extendedTimeoutForMajority();
         };
     return Math.max(shortest, wanted);
+  }
+
+  /** Returns for how long a candidate stays in its term. It is 0 once no vote can still arrive. */
+  public int voteTimeoutMillis() {
+    return node.voters().stream()
+        .filter(voter -> isUp(voter) && !respondedVoters.contains(voter))
+        .mapToInt(this::backoffFor)
+        .max()
+        .orElse(0);
+  }
+
+  /**
+   * Returns the limit for an election and for each of its requests. It doubles with each term that
+   * has passed without a leader.
+   */
+  public int backoffMillis() {
+    long failedTerms = Math.max(0, node.term() - ledTerm - 1);
+    return MIN_BACKOFF_MILLIS << Math.min(failedTerms, MAX_BACKOFF_DOUBLINGS);
+  }
+
+  /** A broker that has come up during an election has missed its messages. */
+  private int backoffFor(int broker) {
+    return (int) Math.min(backoffMillis(), brokers.upMillis(broker));
   }
 
   /** Returns the time without responses from a majority after which a leader steps down. */
@@ -279,6 +344,20 @@ public final class ElectionPolicy {
     return (leader == NO_BROKER || leader == failedBroker) && !node.isLeader() && node.isVoter();
   }
 
+  /** Returns the leader's broker if that is up, and otherwise 0. */
+  int liveLeader() {
+    int leader = node.leader();
+    return leader == config.self() || isUp(leader) ? leader : NO_BROKER;
+  }
+
+  long term() {
+    return node.term();
+  }
+
+  boolean hasStopped() {
+    return node.hasStopped();
+  }
+
   /**
    * Returns this replica's place in the order of candidates, from 0. In a new partition, the
    * preferred leader is first. Later the order varies by group, which spreads a failed broker's
@@ -300,13 +379,39 @@ public final class ElectionPolicy {
   // Events
 
   /**
-   * A leader that campaigns for a later term has resigned or restarted, though its broker is up.
+   * A leader that campaigns for a later term has resigned or restarted, though its broker is up. A
+   * candidate that does so has given up.
    */
-  public void preVoteRequested(int candidate, long nextTerm) {
+  public void preVoteRequested(int broker, long nextTerm) {
     // After a failed transfer, its term may be several ahead of this follower's.
-    if (candidate == node.leader() && nextTerm > node.term()) {
+    if (broker == node.leader() && nextTerm > node.term()) {
       resignedTerm = node.term();
     }
+    if (broker == candidate.broker && nextTerm > candidate.term) {
+      candidate = new Candidate(NO_BROKER, 0);
+    }
+  }
+
+  /** Called before the node handles the request, and never at the same time as for a pre-vote. */
+  public void voteRequested(int broker, long term) {
+    if (term >= candidate.term) {
+      candidate = new Candidate(broker, term);
+    }
+  }
+
+  public void campaignBegan() {
+    respondedVoters.clear();
+  }
+
+  /** Called after the node has handled the response to a vote request, or its failure. */
+  public void voterResponded(int broker, long term) {
+    if (term == node.term()) {
+      respondedVoters.add(broker);
+    }
+  }
+
+  public void leaderElected(long term) {
+    ledTerm = term;
   }
 
   /** Records whether a follower's broker responded to a heartbeat that its replica is running. */

@@ -33,9 +33,7 @@ import org.jspecify.annotations.Nullable;
  */
 final class PeerRpcClient implements RpcClient {
 
-  /**
-   * JRaft derives timeouts from the election timeout. A fast election's is too short for an fsync.
-   */
+  /** JRaft derives timeouts from the election timeout, which a fast election makes very short. */
   private static final long MIN_TIMEOUT_MILLIS = 1000;
 
   @SuppressWarnings("NullAway.Init") // Set by init.
@@ -148,9 +146,10 @@ final class PeerRpcClient implements RpcClient {
     if (request instanceof RequestVoteRequest vote) {
       group.campaigns().accept(vote);
     }
-    if (!group.network().isConnected(brokerId)) {
+    if (!group.network().isConnected(brokerId) || group.network().detector().isOneWay(brokerId)) {
       throw PeerRequestException.notSent("not connected to broker " + brokerId);
     }
+    long leastMillis = lane == Lane.ELECTIONS ? group.policy().backoffMillis() : MIN_TIMEOUT_MILLIS;
     group
         .transport()
         .sendQueue(brokerId, lane)
@@ -158,17 +157,26 @@ final class PeerRpcClient implements RpcClient {
             (Message) request,
             lane == Lane.ENTRIES && group.requiresFsync().getAsBoolean(),
             callback,
-            Math.max(timeoutMs, MIN_TIMEOUT_MILLIS));
+            Math.max(timeoutMs, leastMillis));
   }
 
   /** Adds the broker's own handling of an outcome to JRaft's. */
   private InvokeCallback observed(
       int brokerId, Lane lane, Object request, InvokeCallback callback) {
     return switch (lane) {
-      case ELECTIONS -> callback;
+      case ELECTIONS -> observedElection(brokerId, request, callback);
       case ENTRIES -> observedEntries((AppendEntriesRequest) request, callback);
       case PROBES -> observedProbe(request, callback);
       case HEARTBEATS -> observedHeartbeat(brokerId, (AppendEntriesRequest) request, callback);
+    };
+  }
+
+  private InvokeCallback observedElection(int brokerId, Object request, InvokeCallback callback) {
+    return (response, error) -> {
+      callback.complete(response, error);
+      if (request instanceof RequestVoteRequest vote && !vote.getPreVote()) {
+        group.policy().voterResponded(brokerId, vote.getTerm());
+      }
     };
   }
 
@@ -198,7 +206,7 @@ final class PeerRpcClient implements RpcClient {
       int brokerId, AppendEntriesRequest heartbeat, InvokeCallback callback) {
     return (response, error) -> {
       if (response != null) {
-        group.heartbeatResponses().received(brokerId, response instanceof AppendEntriesResponse);
+        group.policy().followerResponded(brokerId, response instanceof AppendEntriesResponse);
       }
       callback.complete(response, error);
       PeerId follower = PeerIds.parse(heartbeat.getPeerId());

@@ -5,6 +5,7 @@ import com.alipay.sofa.jraft.conf.Configuration;
 import com.alipay.sofa.jraft.rpc.RpcRequests.AppendEntriesRequest;
 import com.alipay.sofa.jraft.rpc.RpcRequests.RequestVoteRequest;
 import io.millrace.broker.peer.PeerNetwork;
+import io.millrace.broker.raft.election.ElectionPolicy;
 import io.millrace.jraft.DynamicTimeouts;
 import java.util.function.BooleanSupplier;
 import java.util.function.Consumer;
@@ -29,17 +30,13 @@ public final class RaftNodeOptions extends DynamicTimeouts {
     Runnable sending(AppendEntriesRequest request);
   }
 
-  /** Learns from the response to a heartbeat whether a broker is running the follower. */
-  public interface HeartbeatResponses {
-    void received(int followerBrokerId, boolean running);
-  }
-
   /**
    * What the RPC client needs from its broker and its replica.
    *
    * @param members supplies the current configuration
    * @param replicators receives the node's replicator group before the node can become leader
    * @param afterAppend runs after JRaft has handled the outcome of a probe or of entries
+   * @param policy learns of the responses to heartbeats and vote requests
    * @param campaigns observes each request for a vote or pre-vote that the replica sends
    * @param requiresFsync whether a leader makes its followers fsync
    */
@@ -51,7 +48,7 @@ public final class RaftNodeOptions extends DynamicTimeouts {
       Consumer<ReplicatorGroup> replicators,
       FlowControl flowControl,
       Runnable afterAppend,
-      HeartbeatResponses heartbeatResponses,
+      ElectionPolicy policy,
       Consumer<RequestVoteRequest> campaigns,
       BooleanSupplier requiresFsync) {}
 

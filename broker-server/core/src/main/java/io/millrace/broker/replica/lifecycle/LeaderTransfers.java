@@ -1,5 +1,7 @@
 package io.millrace.broker.replica.lifecycle;
 
+import io.millrace.broker.cluster.LeadershipPolicy;
+import io.millrace.broker.cluster.LeadershipPolicy.Relief;
 import io.millrace.broker.cluster.controller.LeaderBalancePlanner;
 import io.millrace.broker.cluster.metadata.state.RaftGroupId;
 import io.millrace.broker.cluster.metadata.state.ReplicaId;
@@ -9,18 +11,17 @@ import io.millrace.broker.common.FatalErrorHandler;
 import io.millrace.broker.common.Platform;
 import io.millrace.broker.common.Status;
 import io.millrace.broker.partition.Partition;
-import io.millrace.broker.peer.LaggingBrokers;
-import io.millrace.broker.peer.PeerLinks;
-import io.millrace.broker.peer.PeerNetwork;
-import io.millrace.broker.peer.SlowBrokers;
 import io.millrace.broker.replica.Replica;
+import io.millrace.protocol.message.PeerPingRequest.Symptom;
 import java.util.ArrayList;
+import java.util.EnumMap;
 import java.util.List;
+import java.util.Map;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ScheduledExecutorService;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
-import java.util.function.IntPredicate;
+import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -30,11 +31,7 @@ import org.slf4j.LoggerFactory;
  * those in flight. Otherwise a failed transfer could reject one batch and then accept the same
  * producer's next batch.
  *
- * <p>Also transfers all leaderships while the local disk is hung. Raft would never depose such a
- * leader, because heartbeats need no disk. Likewise, it transfers the leadership of the metadata
- * away from a failed link; see {@link PeerLinks}. A broker that does not keep up as a follower
- * gives up its leaderships too. One that does not keep up as a leader gives up the busy ones; see
- * {@link SlowBrokers}.
+ * <p>Also hands over what the {@link LeadershipPolicy} says that this broker should not lead.
  *
  * <p>Threading: thread-safe. Transfers take the node lock, so they run on a dedicated thread.
  */
@@ -45,142 +42,85 @@ public final class LeaderTransfers implements AutoCloseable {
   private static final long DRAIN_MILLIS = 3000;
   private static final long POLL_MILLIS = 5;
 
+  private static final long CHECK_MILLIS = 250;
+
   /** Exceeds the drain timeout, so that transfers of one partition do not overlap. */
-  private static final long CHECK_MILLIS = DRAIN_MILLIS + 1000;
-
-  private static final long DISK_CHECK_MILLIS = 250;
-
-  /** Why this broker gives up leaderships. */
-  private enum Reason {
-    /** A shutdown or a command. */
-    REQUESTED,
-    /** This broker cannot vote for its successor, because a vote needs the disk. */
-    HUNG_DISK,
-    /** This broker does not keep up as a follower. */
-    LAGGING,
-    /** This broker does not keep up as a leader. Its idle partitions stay. */
-    SATURATED_UPLINK
-  }
+  private static final long REPEAT_MILLIS = DRAIN_MILLIS + 1000;
 
   private final int brokerId;
   private final LocalPartitions partitions;
   private final ReplicaManager replicas;
-  private final IntPredicate canLead;
-  private final PeerLinks links;
-  private final LaggingBrokers lagging;
-  private final SlowBrokers slow;
+  private final Supplier<LeadershipPolicy> policies;
+  private final Runnable onUplinkRelieved;
   private final ScheduledExecutorService worker;
 
-  /** The result of the previous check. Worker thread only. */
-  private List<Integer> betterConnected = List.of();
+  /** For how long each relief has been needed. Worker thread only. */
+  private final Map<Relief, Long> neededMillis = new EnumMap<>(Relief.class);
 
-  /** The number of consecutive checks that found the disk hung. Worker thread only. */
-  private int hungChecks;
-
-  private long nextTransferNanos = Platform.current().nanoTime();
+  /** Worker thread only. */
+  private long pausedUntilNanos = Platform.current().nanoTime();
 
   public LeaderTransfers(
       BrokerExecutors executors,
       LocalPartitions partitions,
       ReplicaManager replicas,
-      IntPredicate canLead,
-      PeerNetwork network) {
-    this.lagging = network.lagging();
-    this.slow = network.slowBrokers();
-    this.links = network.links();
+      Supplier<LeadershipPolicy> policies,
+      Runnable onUplinkRelieved) {
     this.brokerId = executors.brokerId();
     this.partitions = partitions;
     this.replicas = replicas;
-    this.canLead = canLead;
+    this.policies = policies;
+    this.onUplinkRelieved = onUplinkRelieved;
     this.worker = executors.newScheduler("leader-transfers", 1);
   }
 
-  /** Without {@code balancing}, a slow broker keeps its leaderships, since none would return. */
+  /** Without {@code balancing}, a busy broker keeps its partitions, since none would return. */
   public void start(boolean balancing) {
     worker.scheduleWithFixedDelay(
-        this::checkDisk, DISK_CHECK_MILLIS, DISK_CHECK_MILLIS, TimeUnit.MILLISECONDS);
-    worker.scheduleWithFixedDelay(
-        this::transferMetadataIfLinkFailed, CHECK_MILLIS, CHECK_MILLIS, TimeUnit.MILLISECONDS);
-    if (balancing) {
-      worker.scheduleWithFixedDelay(
-          this::transferIfSlow, CHECK_MILLIS, CHECK_MILLIS, TimeUnit.MILLISECONDS);
-    }
+        () -> check(balancing), CHECK_MILLIS, CHECK_MILLIS, TimeUnit.MILLISECONDS);
   }
 
-  private void transferIfSlow() {
-    if (replicas.isDiskHung()) {
-      return; // See checkDisk.
-    }
-    if (slow.isSlowFollower(brokerId)) {
-      transferMetadata(Reason.LAGGING);
-      handOver(Reason.LAGGING, "This broker does not keep up as a follower");
-    } else if (slow.ownUplinkDelaysAcks()) {
-      if (handOver(Reason.SATURATED_UPLINK, "This broker's outgoing link is saturated")) {
-        slow.uplinkRelieved();
-      }
-    }
-  }
-
-  /** Returns whether any transfer began. */
-  private boolean handOver(Reason reason, String explanation) {
-    int led = beginTransfers(reason).size();
-    if (led > 0) {
-      LOG.warn("{}; transferring leadership of {} partitions", explanation, led);
-    }
-    return led > 0;
-  }
-
-  /** Acts only if two checks in a row agree, because brokers notice a crash at different times. */
-  private void transferMetadataIfLinkFailed() {
-    List<Integer> previous = betterConnected;
-    betterConnected = links.betterConnected();
-    Replica metadata = replicas.running(RaftGroupId.METADATA_NAME);
-    if (metadata == null || !metadata.isLeader()) {
-      return;
-    }
-    for (int peer : betterConnected) {
-      if (previous.contains(peer)
-          && canLead.test(peer)
-          && !slow.isSlowFollower(peer)
-          && metadata.canTransferTo(peer)
-          && metadata.transferLeadership(peer)) {
-        LOG.warn(
-            "Transferring leadership of the metadata to broker {}, which reaches more brokers",
-            peer);
-        return;
-      }
-    }
-  }
-
-  /**
-   * Acts on the third check in a row that finds the disk hung, and then every {@link
-   * #CHECK_MILLIS}. By then, peers that share the disk have reported it too, and are not chosen. A
-   * write backlog shows that their disks work, so it needs no such wait.
-   */
-  private void checkDisk() {
-    if (!replicas.isDiskHung()) {
-      hungChecks = 0;
-      return;
-    }
-    hungChecks++;
+  private void check(boolean balancing) {
+    LeadershipPolicy policy = policies.get();
     long now = Platform.current().nanoTime();
-    if (now - nextTransferNanos >= 0 && (hungChecks >= 3 || replicas.isDiskAboutToStallWrites())) {
-      nextTransferNanos = now + TimeUnit.MILLISECONDS.toNanos(CHECK_MILLIS);
-      transferFromHungDisk();
+    boolean paused = now - pausedUntilNanos < 0;
+    for (Relief relief : Relief.values()) {
+      if (!policy.needs(relief) || (relief == Relief.BUSY_PARTITIONS && !balancing)) {
+        neededMillis.remove(relief);
+      } else if (isConfirmed(relief) && !paused && handOver(policy, relief)) {
+        pausedUntilNanos = now + TimeUnit.MILLISECONDS.toNanos(REPEAT_MILLIS);
+      }
     }
   }
 
-  private void transferFromHungDisk() {
-    transferMetadata(Reason.HUNG_DISK);
-    handOver(Reason.HUNG_DISK, "The disk is hung");
+  /** A write backlog shows that the disks of the followers work, which needs no confirmation. */
+  private boolean isConfirmed(Relief relief) {
+    return neededMillis.merge(relief, CHECK_MILLIS, Long::sum) > relief.confirmMillis
+        || (relief == Relief.EVERYTHING && replicas.isDiskAboutToStallWrites());
   }
 
-  private void transferMetadata(Reason reason) {
+  /** Returns whether any transfer has begun. */
+  private boolean handOver(LeadershipPolicy policy, Relief relief) {
+    boolean metadata = relief != Relief.BUSY_PARTITIONS && transferMetadata(policy, relief);
+    int led = relief == Relief.METADATA ? 0 : beginTransfers(policy, relief).size();
+    if (led == 0 && !metadata) {
+      return false;
+    }
+    LOG.warn(
+        "{}; transferring leadership of {} partitions{}",
+        relief.cause,
+        led,
+        metadata ? " and the metadata" : "");
+    if (relief == Relief.BUSY_PARTITIONS) {
+      onUplinkRelieved.run();
+    }
+    return true;
+  }
+
+  private boolean transferMetadata(LeadershipPolicy policy, Relief reason) {
     Replica metadata = replicas.running(RaftGroupId.METADATA_NAME);
-    Integer to = metadata == null || !metadata.isLeader() ? null : successor(metadata, reason);
-    if (metadata != null && to != null) {
-      metadata.transferLeadership(to);
-    }
+    Integer to = metadata == null ? null : successor(metadata, policy, reason);
+    return metadata != null && to != null && metadata.transferLeadership(to);
   }
 
   public CompletableFuture<Status> move(LeaderBalancePlanner.Move move) {
@@ -190,14 +130,15 @@ public final class LeaderTransfers implements AutoCloseable {
     if (partition == null || replica == null || partition.leaderTerm() == 0) {
       return rejected("broker " + brokerId + " is not the leader");
     }
-    if (!canLead.test(move.to())) {
+    LeadershipPolicy policy = policies.get();
+    if (!policy.canLead(move.to())) {
       return rejected(
           "broker " + move.to() + " is not connected to " + brokerId + ", or its disk is hung");
     }
     if (!replica.canTransferTo(move.to())) {
       return rejected("the replica on broker " + move.to() + " is lagging or offline");
     }
-    if (lagging.isLoading(move.to())) {
+    if (policy.has(move.to(), Symptom.LOADING)) {
       return rejected("broker " + move.to() + " is still building its indexes");
     }
     return transfer(partition, replica, move.to());
@@ -234,14 +175,14 @@ public final class LeaderTransfers implements AutoCloseable {
 
   /** Starts transferring the metadata and partition leaderships. Used for fault injection. */
   public void transferAllInBackground() {
-    worker.execute(() -> transferMetadata(Reason.REQUESTED));
-    worker.execute(() -> beginTransfers(Reason.REQUESTED));
+    worker.execute(() -> transferMetadata(policies.get(), Relief.EVERYTHING));
+    worker.execute(() -> beginTransfers(policies.get(), Relief.EVERYTHING));
   }
 
   /** Transfers all partition leaderships before shutdown, waiting up to {@code maxMillis}. */
   public void transferAll(long maxMillis) throws InterruptedException {
     long deadline = Platform.current().nanoTime() + TimeUnit.MILLISECONDS.toNanos(maxMillis);
-    List<Partition> led = beginTransfers(Reason.REQUESTED);
+    List<Partition> led = beginTransfers(policies.get(), Relief.EVERYTHING);
     while (led.stream().anyMatch(p -> p.leaderTerm() != 0)
         && Platform.current().nanoTime() < deadline) {
       Platform.current().sleep(TimeUnit.MILLISECONDS.toNanos(POLL_MILLIS));
@@ -253,16 +194,16 @@ public final class LeaderTransfers implements AutoCloseable {
   /**
    * Starts a transfer for every led partition that has a successor, and returns those partitions.
    */
-  private List<Partition> beginTransfers(Reason reason) {
+  private List<Partition> beginTransfers(LeadershipPolicy policy, Relief reason) {
     List<Partition> led = new ArrayList<>();
     for (Partition partition : partitions.all()) {
-      if (reason == Reason.SATURATED_UPLINK && !partition.hasProposalsInFlight()) {
+      if (reason == Relief.BUSY_PARTITIONS && !partition.hasProposalsInFlight()) {
         continue;
       }
       Replica replica =
           replicas.running(
               ReplicaId.raftGroupName(partition.id().topicId(), partition.id().partition()));
-      Integer to = replica == null || !replica.isLeader() ? null : successor(replica, reason);
+      Integer to = replica == null ? null : successor(replica, policy, reason);
       if (replica != null && to != null) {
         transfer(partition, replica, to);
         led.add(partition);
@@ -272,32 +213,22 @@ public final class LeaderTransfers implements AutoCloseable {
   }
 
   /**
-   * Picks a caught-up voter at random, which spreads the load and varies the choice on a retry. A
-   * voter that is still loading is the last resort.
+   * Picks a successor at random, which spreads the load and varies the choice on a retry.
    *
-   * @return the broker id, or null if no voter could be elected
+   * @return the broker id, or null if this is not the leader or no successor could be elected
    */
-  private @Nullable Integer successor(Replica replica, Reason reason) {
+  private @Nullable Integer successor(Replica replica, LeadershipPolicy policy, Relief reason) {
     List<Integer> members = replica.memberBrokers();
-    List<Integer> voters = members.stream().filter(b -> b != brokerId && canLead.test(b)).toList();
-    boolean isSlow = reason == Reason.LAGGING || reason == Reason.SATURATED_UPLINK;
-    List<Integer> candidates =
-        voters.stream()
-            .filter(replica::canTransferTo)
-            .filter(voter -> !isSlow || wouldDoBetter(voter))
-            .toList();
-    if (!candidates.stream().allMatch(lagging::isLoading)) {
-      candidates = candidates.stream().filter(voter -> !lagging.isLoading(voter)).toList();
+    if (!replica.isLeader()
+        || members.stream().filter(policy::canLead).count() <= members.size() / 2) {
+      return null;
     }
-    int ownVote = reason == Reason.HUNG_DISK ? 0 : 1;
-    return candidates.isEmpty() || voters.size() + ownVote <= members.size() / 2
-        ? null
-        : candidates.get(Platform.current().random().nextInt(candidates.size()));
-  }
-
-  /** Returns whether a voter would be a better leader than this slow broker. */
-  private boolean wouldDoBetter(int voter) {
-    return !slow.isSlowFollower(voter) && !slow.hasSlowUplink(voter);
+    List<Integer> caughtUp =
+        members.stream()
+            .filter(voter -> voter != brokerId && replica.canTransferTo(voter))
+            .toList();
+    List<Integer> best = policy.successors(caughtUp, reason);
+    return best.isEmpty() ? null : best.get(Platform.current().random().nextInt(best.size()));
   }
 
   @Override

@@ -1,6 +1,5 @@
 package io.millrace.broker.replica.lifecycle;
 
-import io.micrometer.core.instrument.Timer;
 import io.millrace.broker.common.Mark;
 import io.millrace.broker.common.Probe;
 import io.millrace.broker.log.LogListener;
@@ -9,12 +8,13 @@ import io.millrace.broker.raft.storage.HardStateStore;
 import io.millrace.broker.replica.ReplicaSpec;
 import java.io.IOException;
 import java.util.Map;
-import java.util.concurrent.TimeUnit;
+import java.util.function.LongConsumer;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /** Connects a replica's log to its hard state. Callbacks run on the log's writer thread. */
-record ReplicaLogListener(HardStateStore hardState, ReplicaSpec spec, Runnable onRoll, Timer fsyncs)
+record ReplicaLogListener(
+    HardStateStore hardState, ReplicaSpec spec, Runnable onRoll, LongConsumer onSync)
     implements LogListener {
 
   private static final Logger LOG = LoggerFactory.getLogger(ReplicaLogListener.class);
@@ -41,6 +41,6 @@ record ReplicaLogListener(HardStateStore hardState, ReplicaSpec spec, Runnable o
 
   @Override
   public void synced(long nanos) {
-    fsyncs.record(nanos, TimeUnit.NANOSECONDS);
+    onSync.accept(nanos);
   }
 }

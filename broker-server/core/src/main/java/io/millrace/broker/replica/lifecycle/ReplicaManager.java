@@ -17,6 +17,7 @@ import io.millrace.broker.log.LogConfig;
 import io.millrace.broker.log.PartitionLog;
 import io.millrace.broker.log.segment.CorruptLogException;
 import io.millrace.broker.peer.PeerClient;
+import io.millrace.broker.peer.PeerSymptoms;
 import io.millrace.broker.raft.RaftSettings;
 import io.millrace.broker.raft.StateMachineFactory;
 import io.millrace.broker.raft.election.ElectionDriver;
@@ -35,6 +36,7 @@ import io.millrace.broker.replica.repair.RepairContext;
 import io.millrace.broker.replica.repair.RepairJob;
 import io.millrace.broker.replica.repair.ReplicaSource;
 import io.millrace.broker.replica.repair.Scrubber;
+import io.millrace.protocol.message.PeerPingRequest.Symptom;
 import java.io.IOException;
 import java.util.Collection;
 import java.util.EnumSet;
@@ -47,7 +49,6 @@ import java.util.concurrent.ScheduledExecutorService;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Consumer;
 import java.util.function.Function;
-import java.util.function.IntConsumer;
 import java.util.function.Predicate;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
@@ -99,6 +100,7 @@ public final class ReplicaManager implements AutoCloseable {
   private final LogFlusher flusher;
   private final Scrubber scrubber;
   private final Timer fsyncs;
+  private final FsyncMonitor fsyncMonitor = new FsyncMonitor(Platform.current()::nanoTime);
   private final ControlLoop scrubLoop;
   private volatile boolean closed;
 
@@ -140,10 +142,10 @@ public final class ReplicaManager implements AutoCloseable {
     }
 
     // Pings carry the disk status. Send one as soon as it changes, so that leaders react quickly.
-    context
-        .network()
-        .disks()
-        .setLocal(() -> diskSpace.level() != DiskSpace.Level.NORMAL, this::isDiskHung);
+    PeerSymptoms symptoms = context.network().symptoms();
+    symptoms.reportWhile(Symptom.LOW_DISK, () -> diskSpace.level() != DiskSpace.Level.NORMAL);
+    symptoms.reportWhile(Symptom.HUNG_DISK, this::isDiskHung);
+    symptoms.reportWhile(Symptom.SLOW_DISK, this::isDiskSlow);
     diskSpace.onChange(context.network()::pingNow);
   }
 
@@ -373,7 +375,7 @@ public final class ReplicaManager implements AutoCloseable {
     var loader =
         new ReplicaLoader(context.disk(), hardState, slot.spec, context.rebooted(), hasPeers);
     var listener =
-        new ReplicaLogListener(hardState, slot.spec, slot.factory()::segmentClosed, fsyncs);
+        new ReplicaLogListener(hardState, slot.spec, slot.factory()::segmentClosed, this::synced);
     ReplicaFiles files = loader.load(listener, context.rebooted() && !slot.powerLossHandled);
     Consumer<String> onFailure =
         reason -> transition(slot, State.RUNNING, 0, () -> replicaFailed(slot, reason));
@@ -453,10 +455,10 @@ public final class ReplicaManager implements AutoCloseable {
   }
 
   private RepairJob newRepair(ReplicaSpec spec, StateMachineFactory factory) {
-    var listener = new ReplicaLogListener(hardState, spec, factory::segmentClosed, fsyncs);
+    var listener = new ReplicaLogListener(hardState, spec, factory::segmentClosed, this::synced);
     // A long copy is normal for a new replica, and does not show that this broker is slow.
     boolean joining = hardState.state(spec.groupId()).isJoining();
-    IntConsumer onFetch = joining ? source -> {} : context.network().lagging().newRepair();
+    Runnable onFetch = joining ? () -> {} : context.network().lag().newRepair();
     var peers = new NetworkRepairPeers(new PeerClient(context.network()), onFetch);
     return new RepairJob(repairContext, spec, listener, peers);
   }
@@ -581,6 +583,16 @@ public final class ReplicaManager implements AutoCloseable {
         replica ->
             replica.hasWriteBacklog()
                 || replica.log().pendingIo().longestNanos() > DISK_HUNG_NANOS);
+  }
+
+  private void synced(long nanos) {
+    fsyncs.record(nanos, TimeUnit.NANOSECONDS);
+    fsyncMonitor.record(nanos);
+  }
+
+  /** See {@link FsyncMonitor}. */
+  public boolean isDiskSlow() {
+    return fsyncMonitor.isSlow();
   }
 
   /** Returns whether a busy leader is blocked on the disk while its followers keep committing. */

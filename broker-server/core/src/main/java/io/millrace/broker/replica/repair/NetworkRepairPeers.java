@@ -27,7 +27,6 @@ import java.util.Map;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentSkipListMap;
 import java.util.concurrent.ExecutionException;
-import java.util.function.IntConsumer;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -43,12 +42,12 @@ public final class NetworkRepairPeers implements RepairPeers {
   private static final long STATE_TIMEOUT_MILLIS = 3000;
 
   private final PeerClient client;
-  private final IntConsumer onFetch;
+  private final Runnable onFetch;
   private volatile CompletableFuture<?> inFlight = new CompletableFuture<>();
   private volatile boolean cancelled;
 
-  /** {@code onFetch} receives the source of each request for entries. */
-  public NetworkRepairPeers(PeerClient client, IntConsumer onFetch) {
+  /** {@code onFetch} runs before each request for entries. */
+  public NetworkRepairPeers(PeerClient client, Runnable onFetch) {
     this.client = client;
     this.onFetch = onFetch;
   }
@@ -100,7 +99,7 @@ public final class NetworkRepairPeers implements RepairPeers {
   @Override
   public Entries fetch(int broker, ReplicaFetchRequest request)
       throws IOException, InterruptedException {
-    onFetch.accept(broker);
+    onFetch.run();
     var response = call(broker, ApiKind.REPLICA_FETCH, request, ReplicaFetchResponse.parser());
     ReplicaFetchResponse header = response.header();
     throwIfError(header.getContext());

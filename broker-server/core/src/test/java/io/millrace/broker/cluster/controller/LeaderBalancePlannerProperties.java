@@ -27,7 +27,7 @@ class LeaderBalancePlannerProperties {
   }
 
   private static Candidate led(int partition, int leader, Integer... replicas) {
-    return new Candidate(key(partition), leader, List.of(replicas), true);
+    return new Candidate(key(partition), leader, replicas[0], List.of(replicas));
   }
 
   private static Map<Integer, Integer> counts(List<Candidate> partitions) {
@@ -41,7 +41,7 @@ class LeaderBalancePlannerProperties {
   }
 
   private static long preferred(List<Candidate> partitions) {
-    return partitions.stream().filter(p -> p.leader() == p.replicas().get(0)).count();
+    return partitions.stream().filter(p -> p.leader() == p.preferred()).count();
   }
 
   /** Generates placed partitions with random leaders. */
@@ -56,7 +56,9 @@ class LeaderBalancePlannerProperties {
     List<Candidate> led = new ArrayList<>();
     for (int p = 0; p < partitions; p++) {
       List<Integer> brokersOf = placed.get(p);
-      led.add(new Candidate(key(p), brokersOf.get(random.nextInt(replicas)), brokersOf, true));
+      led.add(
+          new Candidate(
+              key(p), brokersOf.get(random.nextInt(replicas)), brokersOf.get(0), brokersOf));
     }
     return led;
   }
@@ -64,7 +66,9 @@ class LeaderBalancePlannerProperties {
   private static void apply(List<Candidate> partitions, Move move) {
     partitions.replaceAll(
         p ->
-            p.key().equals(move.key()) ? new Candidate(p.key(), move.to(), p.replicas(), true) : p);
+            p.key().equals(move.key())
+                ? new Candidate(p.key(), move.to(), p.preferred(), p.targets())
+                : p);
   }
 
   @Property(tries = 500)
@@ -79,7 +83,7 @@ class LeaderBalancePlannerProperties {
       Candidate before =
           led.stream().filter(p -> p.key().equals(move.key())).findFirst().orElseThrow();
       assertThat(before.leader()).isEqualTo(move.from());
-      assertThat(before.replicas()).contains(move.to());
+      assertThat(before.targets()).contains(move.to());
       assertThat(move.to()).isNotEqualTo(move.from());
       long squares = squares(led);
       long preferred = preferred(led);
@@ -125,7 +129,7 @@ class LeaderBalancePlannerProperties {
 
   @Example
   void countsUnmovableLeaders() {
-    Candidate fixed = new Candidate(key(0), 1, List.of(1, 2, 3), false);
+    Candidate fixed = new Candidate(key(0), 1, 1, List.of());
     assertThat(LeaderBalancePlanner.decide(List.of(fixed))).isEmpty();
     assertThat(LeaderBalancePlanner.decide(List.of(fixed, led(1, 1, 1, 2, 3))))
         .contains(new Move(key(1), 1, 2));

@@ -4,13 +4,18 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import io.millrace.broker.cluster.Commands;
 import io.millrace.broker.cluster.FakeCluster;
+import io.millrace.broker.cluster.LeadershipPolicy;
 import io.millrace.broker.cluster.metadata.ProposalOutcome;
 import io.millrace.broker.cluster.metadata.state.ReplicaId;
 import io.millrace.broker.cluster.metadata.state.TopicEntry;
 import io.millrace.broker.common.Failure;
 import io.millrace.broker.common.Status;
+import io.millrace.protocol.message.PeerPingRequest.Symptom;
 import java.util.ArrayList;
+import java.util.HashMap;
 import java.util.List;
+import java.util.Map;
+import java.util.Set;
 import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
 import org.junit.jupiter.api.BeforeEach;
@@ -23,7 +28,7 @@ class LeaderBalancerTest {
   private final FakeCluster cluster = FakeCluster.started(3);
   private final List<LeaderBalancePlanner.Move> moves = new ArrayList<>();
   private final List<CompletableFuture<Status>> replies = new ArrayList<>();
-  private final List<Integer> slowUplinks = new ArrayList<>();
+  private final List<Integer> loading = new ArrayList<>();
   private boolean active = true;
   private long term = 10;
   private LeaderBalancer driver;
@@ -57,12 +62,21 @@ class LeaderBalancerTest {
         new LeaderBalancer(
             cluster.node(1).group,
             cluster.node(1).leaders,
-            b -> !cluster.unreachable.contains(b),
-            slowUplinks::contains,
+            this::policy,
             () -> active,
             mover,
             cluster.scheduler);
     driver.start();
+  }
+
+  private LeadershipPolicy policy() {
+    Map<Integer, LeadershipPolicy.Broker> up = new HashMap<>();
+    for (int id = 1; id <= 3; id++) {
+      Set<Symptom> symptoms = loading.contains(id) ? Set.of(Symptom.LOADING) : Set.of();
+      up.put(id, new LeadershipPolicy.Broker(60_000, symptoms));
+    }
+    up.keySet().removeAll(cluster.unreachable);
+    return new LeadershipPolicy(1, 3, up, List.of());
   }
 
   private CompletableFuture<ProposalOutcome> commit(
@@ -132,19 +146,19 @@ class LeaderBalancerTest {
   }
 
   @Test
-  void doesNothingWhileABrokerIsDown() {
-    cluster.unreachable.add(3);
+  void moveNeedsOnlyItsSourceAndItsTarget() {
+    cluster.unreachable.add(2);
     waitOutPause();
-    assertThat(moves).isEmpty();
+    assertThat(moves).map(LeaderBalancePlanner.Move::to).containsExactly(3);
   }
 
   @Test
-  void givesNothingToABrokerWithASlowUplink() {
-    slowUplinks.addAll(List.of(2, 3));
+  void givesNothingToABrokerThatThePolicyExcludes() {
+    loading.addAll(List.of(2, 3));
     waitOutPause();
     assertThat(moves).isEmpty();
 
-    slowUplinks.clear();
+    loading.clear();
     waitOutPause();
     assertThat(moves).hasSize(1);
   }

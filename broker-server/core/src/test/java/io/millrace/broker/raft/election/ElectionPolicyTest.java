@@ -2,6 +2,10 @@ package io.millrace.broker.raft.election;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import ch.qos.logback.classic.Level;
+import ch.qos.logback.classic.Logger;
+import ch.qos.logback.classic.spi.ILoggingEvent;
+import ch.qos.logback.core.read.ListAppender;
 import io.millrace.broker.raft.election.ElectionPolicy.State;
 import java.util.ArrayList;
 import java.util.HashSet;
@@ -9,6 +13,7 @@ import java.util.List;
 import java.util.Set;
 import java.util.TreeMap;
 import org.junit.jupiter.api.Test;
+import org.slf4j.LoggerFactory;
 
 /** At first, the replica is on broker 1, follows broker 2, and all brokers have long been up. */
 class ElectionPolicyTest {
@@ -93,6 +98,93 @@ class ElectionPolicyTest {
     assertState(State.NORMAL_ELECTION, 2000);
     replica.term = 9;
     assertState(State.FOLLOWING, 10_000);
+  }
+
+  @Test
+  void voterWaitsForACandidateUntilThatGivesUpOrFails() {
+    leaderFails();
+    policy.voteRequested(3, 8);
+    assertState(State.AWAITING_CANDIDATE, 15_000);
+    policy.preVoteRequested(3, 9);
+    assertState(State.FAST_ELECTION, 60);
+
+    policy.voteRequested(3, 9);
+    replica.term = 9;
+    assertState(State.AWAITING_CANDIDATE, 30_000);
+    replica.upMillis[3] = -1;
+    assertState(State.FAST_ELECTION, 60);
+  }
+
+  @Test
+  void candidateIsNotAwaitedOnceItsTermHasHadALeader() {
+    policy.voteRequested(3, 8);
+    replica.term = 8;
+    policy.leaderElected(8);
+
+    leaderFails();
+    assertState(State.FAST_ELECTION, 60);
+  }
+
+  @Test
+  void candidateWaitsOnlyForVotesThatCanStillArrive() {
+    leaderFails();
+    policy.campaignBegan();
+    replica.term = 8;
+    policy.voterResponded(3, 7);
+    assertThat(policy.voteTimeoutMillis()).isEqualTo(15_000);
+    policy.voterResponded(3, 8);
+    assertThat(policy.voteTimeoutMillis()).isZero();
+
+    policy.campaignBegan();
+    replica.term = 9;
+    assertThat(policy.voteTimeoutMillis()).isEqualTo(30_000);
+    replica.upMillis[3] = 200;
+    assertThat(policy.voteTimeoutMillis()).isEqualTo(200);
+  }
+
+  @Test
+  void backoffIsKeptUntilALeaderIsKnown() {
+    replica.term = 20;
+    assertThat(policy.backoffMillis()).isEqualTo(60_000);
+    policy.leaderElected(20);
+    assertThat(policy.backoffMillis()).isEqualTo(15_000);
+  }
+
+  @Test
+  void waveOfElectionsNamesItsWinnersAndWarnsOfTheRest() {
+    var log = new ListAppender<ILoggingEvent>();
+    log.start();
+    var logger = (Logger) LoggerFactory.getLogger(ElectionWave.class);
+    logger.setLevel(Level.INFO);
+    logger.addAppender(log);
+    var foundItsLeader = new FakeReplica("orders-1", 1);
+    var quick = new FakeReplica("orders-2", 1);
+    quick.leader = 0;
+    var wave = new ElectionWave();
+    leaderFails();
+    wave.add(List.of(policy, foundItsLeader.policy, quick.policy), "broker 2 went down", 0);
+
+    for (int now = 100; now < 30_000; now += 100) {
+      if (now == 200) {
+        quick.leader = 1;
+        quick.term = 8;
+      } else if (now == 25_000) {
+        replica.leader = 3;
+        replica.term = 8;
+      }
+      wave.tick(now);
+    }
+
+    logger.detachAppender(log);
+    assertThat(log.list)
+        .map(ILoggingEvent::getFormattedMessage)
+        .satisfiesExactly(
+            line ->
+                assertThat(line).endsWith(" 200 ms after broker 2 went down: broker 1 has won 1"),
+            line -> assertThat(line).contains("no leader for 1 of its Raft groups, 10 s after"),
+            line -> assertThat(line).contains("20 s after broker 2 went down"),
+            line ->
+                assertThat(line).endsWith("25000 ms after broker 2 went down: broker 3 has won 1"));
   }
 
   @Test
@@ -196,6 +288,11 @@ class ElectionPolicyTest {
     @Override
     public boolean isVoter() {
       return true;
+    }
+
+    @Override
+    public boolean hasStopped() {
+      return false;
     }
 
     @Override

@@ -51,7 +51,7 @@ class NodeMessagesTest {
             null,
             null,
             null,
-            null,
+            (candidate, vote) -> {},
             (vote, answer) -> {},
             null,
             null,

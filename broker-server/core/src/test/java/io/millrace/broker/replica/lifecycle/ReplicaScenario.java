@@ -4,7 +4,6 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import com.alipay.sofa.jraft.entity.PeerId;
 import com.google.protobuf.ByteString;
-import io.micrometer.core.instrument.simple.SimpleMeterRegistry;
 import io.millrace.broker.io.KillPoints;
 import io.millrace.broker.log.BatchEntry;
 import io.millrace.broker.log.FsyncPolicy;
@@ -138,10 +137,7 @@ final class ReplicaScenario implements KillPoints.Scenario {
     boolean bootChanged = !disk.bootId().equals(recoveredBoot);
     files =
         new ReplicaLoader(disk, hardState, spec, bootChanged, spec.initialVoters().size() > 1)
-            .load(
-                new ReplicaLogListener(
-                    hardState, spec, () -> {}, new SimpleMeterRegistry().timer("fsync")),
-                bootChanged);
+            .load(new ReplicaLogListener(hardState, spec, () -> {}, nanos -> {}), bootChanged);
     log = files.log();
   }
 

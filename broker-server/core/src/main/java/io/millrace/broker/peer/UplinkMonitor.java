@@ -6,8 +6,7 @@ import java.util.Map;
 import java.util.function.LongSupplier;
 
 /**
- * The brokers whose outgoing link has lately been too slow for the partitions that they led, as
- * each reports in its pings.
+ * Tells whether this broker's outgoing link is too slow for the partitions that it leads.
  *
  * <p>A leader sends each record twice. If its link cannot carry that, no follower needs to lag,
  * because the commit index advances only as fast as the faster follower. The acks just take longer
@@ -17,8 +16,8 @@ import java.util.function.LongSupplier;
  * this broker's.
  *
  * <p>Such a broker hands its busy partitions to other replicas, unless most brokers are saturated
- * ({@link SlowBrokers}). Its queues then disappear, although its link is as slow as before. So it
- * keeps counting as saturated for a while, and for twice as long after each relapse:
+ * too. Its queues then disappear, although its link is as slow as before. So it keeps counting as
+ * saturated for a while, and for twice as long after each relapse:
  *
  * <pre>
  * 0:00   queues begin to stand
@@ -31,7 +30,7 @@ import java.util.function.LongSupplier;
  *
  * <p>Thread-safe.
  */
-final class SaturatedUplinks {
+public final class UplinkMonitor {
 
   /**
    * A keep-alive has waited in a queue if it took this much longer than on an idle connection. The
@@ -43,22 +42,12 @@ final class SaturatedUplinks {
   /** Queues that stand this long saturate the uplink. A burst drains sooner. */
   static final long REPORT_AFTER_MILLIS = 3000;
 
-  /**
-   * Later than the report. When a load saturates all brokers at once, each thus learns that no
-   * other could do better, and keeps its partitions.
-   */
-  static final long HAND_OVER_AFTER_MILLIS = 5000;
-
   /** For how long the report outlasts the queues, unless there was a relapse. */
   static final long MIN_REPORT_MILLIS = 60_000;
 
   static final long MAX_REPORT_MILLIS = 16 * MIN_REPORT_MILLIS;
 
-  private final int self;
   private final LongSupplier nowMillis;
-
-  @GuardedBy("this")
-  private final Map<Integer, Boolean> reports = new HashMap<>();
 
   /** For how long a queue has been standing on the connection to each peer. */
   @GuardedBy("this")
@@ -78,36 +67,34 @@ final class SaturatedUplinks {
   @GuardedBy("this")
   private boolean handedOver;
 
-  SaturatedUplinks(int self, LongSupplier nowMillis) {
-    this.self = self;
+  UplinkMonitor(LongSupplier nowMillis) {
     this.nowMillis = nowMillis;
   }
 
-  /** Returns whether the uplink of this broker or of a peer counts as saturated. */
-  synchronized boolean contains(int brokerId) {
-    return brokerId == self
-        ? nowMillis.getAsLong() < saturatedUntilMillis
-        : reports.getOrDefault(brokerId, false);
+  synchronized boolean hasStandingQueues() {
+    return queuedMillis.values().stream().filter(queued -> queued >= REPORT_AFTER_MILLIS).count()
+        > 1;
   }
 
-  /** Returns whether the queues are standing now, and have stood long enough for a hand-over. */
-  synchronized boolean shouldHandOver() {
-    return severalQueuesHaveStood(HAND_OVER_AFTER_MILLIS);
+  /** Returns whether queues have lately been standing. */
+  synchronized boolean isSaturated() {
+    return nowMillis.getAsLong() < saturatedUntilMillis;
+  }
+
+  /** Returns whether the link is delaying acks now, or is why this broker leads less. */
+  public synchronized boolean isBottleneck() {
+    return hasStandingQueues() || (handedOver && isSaturated());
   }
 
   /** Records that this broker has given up partitions because of its uplink. */
-  synchronized void handedOver() {
+  public synchronized void handedOver() {
     handedOver = true;
-  }
-
-  synchronized void update(int peer, boolean saturated) {
-    reports.put(peer, saturated);
   }
 
   /** Records for how long a queue has been standing on the data connection to a peer, or 0. */
   synchronized void observe(int peer, long millis) {
     queuedMillis.put(peer, millis);
-    if (severalQueuesHaveStood(REPORT_AFTER_MILLIS)) {
+    if (hasStandingQueues()) {
       long now = nowMillis.getAsLong();
       if (now >= saturatedUntilMillis) {
         boolean relapsed = handedOver && now < saturatedUntilMillis + MAX_REPORT_MILLIS;
@@ -116,10 +103,5 @@ final class SaturatedUplinks {
       }
       saturatedUntilMillis = now + reportMillis;
     }
-  }
-
-  @GuardedBy("this")
-  private boolean severalQueuesHaveStood(long millis) {
-    return queuedMillis.values().stream().filter(queued -> queued >= millis).count() > 1;
   }
 }

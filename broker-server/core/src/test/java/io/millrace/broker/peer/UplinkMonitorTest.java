@@ -6,28 +6,28 @@ import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
 
 /** Broker 1 observes its connections to brokers 2 and 3. */
-class SaturatedUplinksTest {
+class UplinkMonitorTest {
 
   private static final long MINUTE = 60_000;
 
   private long now = -100_000;
-  private final SaturatedUplinks saturated = new SaturatedUplinks(1, () -> now);
+  private final UplinkMonitor uplink = new UplinkMonitor(() -> now);
 
   private void queuesHaveStood(long millis) {
-    saturated.observe(2, millis);
-    saturated.observe(3, millis);
+    uplink.observe(2, millis);
+    uplink.observe(3, millis);
   }
 
-  /** Saturates the uplink briefly, and returns for how many minutes it then counts as saturated. */
+  /** Saturates the uplink briefly, and returns for how many minutes it then counts as uplink. */
   private int minutesReported(boolean handsOver) {
     queuesHaveStood(5000);
     if (handsOver) {
-      saturated.handedOver();
+      uplink.handedOver();
     }
     queuesHaveStood(0);
-    assertThat(saturated.shouldHandOver()).isFalse();
+    assertThat(uplink.hasStandingQueues()).isFalse();
     int minutes = 0;
-    for (; saturated.contains(1); minutes++) {
+    for (; uplink.isSaturated(); minutes++) {
       now += MINUTE;
     }
     return minutes;
@@ -35,24 +35,24 @@ class SaturatedUplinksTest {
 
   @Test
   void queueTowardsOnePeerIsThatPeersFault() {
-    saturated.observe(2, 0);
-    saturated.observe(3, MINUTE);
+    uplink.observe(2, 0);
+    uplink.observe(3, MINUTE);
 
-    assertThat(saturated.contains(1)).isFalse();
-    assertThat(saturated.shouldHandOver()).isFalse();
+    assertThat(uplink.isSaturated()).isFalse();
+    assertThat(uplink.hasStandingQueues()).isFalse();
   }
 
   @Test
-  void peersLearnOfASaturatedUplinkBeforeTheyGetItsPartitions() {
+  void uplinkIsABottleneckWhileQueuesStandOrAfterAHandOver() {
     queuesHaveStood(2000);
-    assertThat(saturated.contains(1)).isFalse();
-
+    assertThat(uplink.isBottleneck()).isFalse();
     queuesHaveStood(3000);
-    assertThat(saturated.contains(1)).isTrue();
-    assertThat(saturated.shouldHandOver()).isFalse();
+    assertThat(uplink.isBottleneck()).isTrue();
 
-    queuesHaveStood(5000);
-    assertThat(saturated.shouldHandOver()).isTrue();
+    queuesHaveStood(0);
+    assertThat(uplink.isBottleneck()).isFalse();
+    uplink.handedOver();
+    assertThat(uplink.isBottleneck()).isTrue();
   }
 
   @Test
