@@ -53,8 +53,8 @@ final class ElectionWave {
       logWinners();
       causes.clear();
       startMillis = nowMillis;
-      warnAfterMillis = FIRST_WARNING_MILLIS;
     }
+    warnAfterMillis = nowMillis - startMillis + FIRST_WARNING_MILLIS;
     causes.add(cause);
     replicas.forEach(replica -> firstTerms.putIfAbsent(replica, replica.term()));
     changeMillis = nowMillis;
@@ -83,7 +83,7 @@ final class ElectionWave {
             + " working disks; see cluster status",
         leaderless,
         elapsedMillis / 1000,
-        String.join(" and ", causes));
+        String.join(", ", causes));
   }
 
   /**
@@ -102,7 +102,7 @@ final class ElectionWave {
       LOG.info(
           "New leaders {} ms after {}: {}",
           changeMillis - startMillis,
-          String.join(" and ", causes),
+          String.join(", ", causes),
           wins.entrySet().stream()
               .map(won -> "broker " + won.getKey() + " has won " + won.getValue())
               .collect(Collectors.joining(", ")));
