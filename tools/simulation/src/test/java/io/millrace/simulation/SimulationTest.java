@@ -73,6 +73,15 @@ class SimulationTest {
             schedule(seed, "kill:0:8000:heal,bridge:1:45000:heal", Set.of(), Feature.RETENTION));
   }
 
+  /**
+   * Its peers acknowledge no ping until it has registered, and have no metadata leader at first.
+   */
+  @Tag("faults")
+  @Test
+  void replacedDiskJoinsAfterALongWait() throws InterruptedException {
+    check(schedule(1, "bridge:1:10000:overlap,wipe:18:8000:recover", Set.of()));
+  }
+
   /** The choices select the variant that slows down all disks and kills a broker. */
   @Tag("faults")
   @Test

@@ -122,9 +122,13 @@ public final class ClusterPeers implements BrokerLiveness, AutoCloseable {
     return upMillis(brokerId) >= 0;
   }
 
+  /**
+   * A request still gets its response over a one-way link. A broker with a replaced disk depends on
+   * that, because its peers do not connect to it until it has registered.
+   */
   @Override
   public boolean isSuspected(int brokerId) {
-    return network.detector().isDown(brokerId);
+    return network.detector().isDown(brokerId) && !network.detector().isOneWay(brokerId);
   }
 
   /** Returns who should lead, as things stand now. It visits all local replicas. */
