@@ -9,6 +9,7 @@ import io.millrace.client.MillraceClient;
 import io.millrace.client.admin.QueueAdmin;
 import io.millrace.client.admin.QueueSpec;
 import io.millrace.client.admin.TopicSpec;
+import io.millrace.client.errors.UnavailableException;
 import io.millrace.client.producer.Priority;
 import io.millrace.client.producer.ProducerRecord;
 import io.millrace.client.queue.QueueConsumerConfig;
@@ -215,6 +216,25 @@ class QueueWorkersIT {
 
     await().until(() -> workers.stats().failed() >= 300);
     assertThat(sizes).startsWith(300, 1);
+  }
+
+  /** With one trial for each claim, the good jobs would wait for 25 minutes. */
+  @Example
+  void goodJobsPassARunOfFalseClaimsOfAnOutage() {
+    String queue = createQueue(1, HOUR, 7);
+    send(IntStream.range(0, 303).mapToObj(i -> job(queue, i < 300 ? "bad" : "good" + i)).toList());
+    client.subscribeQueue(
+        QueueConsumerConfig.builder(queue).build(),
+        Serdes.string(),
+        Serdes.string(),
+        job -> {
+          if (job.value().equals("bad")) {
+            throw new UnavailableException("only for this job");
+          }
+          done.add(job.value());
+        });
+
+    await().until(() -> done.size() == 3);
   }
 
   @Example

@@ -113,6 +113,11 @@ public final class CircuitBreaker {
     return openings > 0;
   }
 
+  /** Returns whether a record has been refused, and has not succeeded since. */
+  public boolean hasRefused(HeldRecord record) {
+    return strikes.containsKey(Position.of(record));
+  }
+
   /** Returns the time before which no call may start. */
   long pausedUntilNanos() {
     return pausedUntilNanos;
@@ -182,12 +187,13 @@ public final class CircuitBreaker {
     } else if (margin > 0) {
       partialUntilNanos = now + MEMORY_NANOS;
     }
+    boolean isBatch = records.size() > 1;
     // A batch needs little evidence, because an ordinary failure only has it probed and split.
-    int needed = records.size() > 1 ? 1 : Math.min(strikes.size(), CONVINCING_SUCCESSES);
-    long backing = records.size() > 1 ? 1 : addClaimant(positions.get(0), failure, now);
+    int needed = isBatch ? 1 : Math.min(strikes.size(), CONVINCING_SUCCESSES);
+    long backing = isBatch ? 1 : addClaimant(positions.get(0), failure, now);
     int count = earlier.isPresent() && successes >= needed ? earlier.getAsInt() + 1 : 0;
     // The records of a batch get no more strikes from it than it takes to have it split.
-    int shared = records.size() > 1 ? Math.min(count, MAX_STRIKES + 1) : count;
+    int shared = isBatch ? Math.min(count, MAX_STRIKES + 1) : count;
     for (Position position : positions) {
       strikes.merge(position, shared, (own, next) -> next == 0 ? 0 : Math.max(own, next));
     }

@@ -32,7 +32,7 @@ public interface RecordSource<T extends HeldRecord> {
   List<T> take(int max);
 
   /** Has the next {@link #take} begin with the newest record that may run, if there is a choice. */
-  default void promoteNewest() {}
+  void promoteNewest();
 
   /** Returns when {@link #take} will have records, unless something changes before that. */
   long nextTakeNanos(int max);

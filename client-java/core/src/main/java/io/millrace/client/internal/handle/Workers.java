@@ -258,9 +258,7 @@ public abstract class Workers<T extends HeldRecord, R> implements StagedClose {
         proceed(new Attempt<>(engine, records));
       }
     }
-    boolean mayStart = hasFreeWorker() && engine.mayStart();
-    int wanted = engine.breaker.isOpen() ? 1 : settings.workers - calls.size();
-    setIdleWorkers(mayStart ? wanted : 0);
+    setIdleWorkers(hasFreeWorker() && engine.mayStart() ? settings.workers - calls.size() : 0);
     if (unstarted.isEmpty() && !stopped) {
       waitingThreads++;
       lock.await(workAvailable, nextTakeNanos());

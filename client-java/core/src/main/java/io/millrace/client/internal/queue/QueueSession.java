@@ -90,6 +90,12 @@ final class QueueSession implements RecordSource<Delivery>, Session {
   private static final long SUSPECT_POSTPONE_MILLIS = 1_000;
   private static final long FIRST_DRAIN_NANOS = TimeUnit.SECONDS.toNanos(5);
 
+  /**
+   * The default prefetch while the circuit breaker is open. The trial is the newest of these
+   * records, and the others are released, so a run of false claims does not cost one trial each.
+   */
+  private static final int TRIAL_PREFETCH = 256;
+
   /** How long a failure is remembered without another. That spans the default backoffs. */
   private static final long FAILURE_MEMORY_NANOS = TimeUnit.SECONDS.toNanos(40);
 
@@ -288,8 +294,16 @@ final class QueueSession implements RecordSource<Delivery>, Session {
           }
           int held = buffered.size() + taken.size() + unsent.size();
           long wanted = Math.min(demand, prefetch) + readAhead.limit() - buffered.size();
-          return (int) Math.min(prefetch - held - requested, wanted - expected);
+          if (engine.breaker.isOpen()) {
+            wanted = demand > 0 ? currentPrefetch() : 0;
+          }
+          return (int) Math.min(currentPrefetch() - held - requested, wanted - expected);
         });
+  }
+
+  private int currentPrefetch() {
+    boolean forTrial = engine.breaker.isOpen() && config.prefetch().isEmpty();
+    return forTrial ? Math.max(prefetch, TRIAL_PREFETCH) : prefetch;
   }
 
   private boolean isAtByteLimit() {
@@ -303,13 +317,13 @@ final class QueueSession implements RecordSource<Delivery>, Session {
           long records = (long) engine.budget.allowance(now) * batchSize;
           long millis = TimeUnit.NANOSECONDS.toMillis(engine.budget.nextRetryNanos() - now) + 1;
           return new RetryLimit(
-              (int) Math.min(records, prefetch), records > 0 ? Long.MAX_VALUE : millis);
+              (int) Math.min(records, currentPrefetch()), records > 0 ? Long.MAX_VALUE : millis);
         });
   }
 
   /** Sets how many records the application could start now. Requires the lock. */
   void setDemand(long records) {
-    if (records > demand && readAhead.limit() < prefetch) {
+    if (records > demand && (readAhead.limit() < prefetch || engine.breaker.isOpen())) {
       receiveSoon(); // Otherwise the credit does not depend on the demand.
     }
     demand = records;
@@ -317,7 +331,8 @@ final class QueueSession implements RecordSource<Delivery>, Session {
 
   /** Returns the number of records that are received, and settled, together. */
   int recordsPerRequest() {
-    return (prefetch + Receiver.PIPELINE_DEPTH - 1) / Receiver.PIPELINE_DEPTH;
+    return (lock.get(this::currentPrefetch) + Receiver.PIPELINE_DEPTH - 1)
+        / Receiver.PIPELINE_DEPTH;
   }
 
   private void receiveSoon() {
@@ -358,6 +373,17 @@ final class QueueSession implements RecordSource<Delivery>, Session {
           maxUnsettled = Math.max(maxUnsettled, buffered.size() + taken.size());
           return true;
         });
+  }
+
+  /** A refused record returns with the released ones, and must not get every trial. */
+  @Override
+  public void promoteNewest() {
+    buffered.all().stream()
+        .filter(delivery -> !engine.breaker.hasRefused(delivery))
+        .max(
+            Comparator.comparingLong((Delivery each) -> each.record.timestampMillis())
+                .thenComparingLong(each -> each.record.offset()))
+        .ifPresent(buffered::promote);
   }
 
   @Override
