@@ -120,7 +120,6 @@ public final class LocalRaftGroups implements LedRaftGroups {
   }
 
   private static MemberState toMemberState(ReplicaStateResponse state) {
-
     return new MemberState(
         nameOf(PeerIds.parse(state.getReplica())),
         state.getVotes(),
@@ -148,7 +147,7 @@ public final class LocalRaftGroups implements LedRaftGroups {
   @Override
   public boolean couldLead(RaftGroupId key, int broker) {
     Replica replica = replicas.running(key.raftGroupName());
-    return replica != null && canLead.test(broker) && replica.canTransferTo(broker);
+    return replica != null && replica.canTransferTo(broker) && canLead.test(broker);
   }
 
   @Override

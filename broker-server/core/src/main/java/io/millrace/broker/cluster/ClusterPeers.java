@@ -123,8 +123,9 @@ public final class ClusterPeers implements BrokerLiveness, AutoCloseable {
   }
 
   /**
-   * A request still gets its response over a one-way link. A broker with a replaced disk depends on
-   * that, because its peers do not connect to it until it has registered.
+   * Returns false for a peer that is down only because it cannot connect to this broker. A request
+   * still gets its response over such a link. A broker with a replaced disk depends on that,
+   * because its peers do not connect to it until it has registered.
    */
   @Override
   public boolean isSuspected(int brokerId) {

@@ -56,10 +56,12 @@ public record LeadershipPolicy(
 
   /** What this broker should hand over. */
   public enum Relief {
-    /** Raft would never depose a leader whose disk hangs, because heartbeats need no disk. */
+    /**
+     * All leaderships. Raft would keep a leader whose disk hangs, because heartbeats need no disk.
+     */
     EVERYTHING(500, "The disk is hung"),
     BUSY_PARTITIONS(2000, "This broker's outgoing link is saturated"),
-    /** The broker behind a failed link would otherwise see no change of the metadata. */
+    /** Only the metadata group, so that the broker behind a failed link sees its changes. */
     METADATA(4000, "A peer reaches more brokers");
 
     /**

@@ -188,7 +188,7 @@ public final class Replica implements RaftGroup {
     return spec.displayName();
   }
 
-  boolean isSuspected(int brokerId) {
+  boolean isBrokerDown(int brokerId) {
     return context.network().detector().isDown(brokerId);
   }
 

@@ -192,7 +192,7 @@ final class StateMachineBridge extends StateMachineAdapter {
     int leader = PeerIds.brokerOf(context.getLeaderId());
     boolean timedOut = context.getStatus().getRaftError() == RaftError.ERAFTTIMEDOUT;
     String reason =
-        timedOut && replica.isSuspected(leader)
+        timedOut && replica.isBrokerDown(leader)
             ? "the failure detector has reported that broker as down"
             : context.getStatus().getErrorMsg();
     elections.add(Kind.STOPPED_FOLLOWING, context.getTerm(), leader, reason);

@@ -44,7 +44,7 @@ public final class Host {
     disk.setSyncDelay(this::awaitFsync);
   }
 
-  /** The operator formats a disk from outside its host, which takes no time. */
+  /** Lets an fsync take simulated time, unless the operator is formatting the disk from outside. */
   private void awaitFsync() {
     if (Platform.current() instanceof SimulatedProcess process && process.host == this) {
       process.waitUntil(() -> false, process.random().nextLong(maxFsyncNanos / 2, maxFsyncNanos));

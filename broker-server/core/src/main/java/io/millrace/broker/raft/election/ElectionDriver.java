@@ -79,14 +79,18 @@ public final class ElectionDriver implements AutoCloseable {
     if (affected.isEmpty()) {
       return;
     }
-    boolean tickIsScheduled = needsTicks();
     long now = nowMillis.getAsLong();
-    wave.add(affected, cause, now);
+    addToWave(affected, cause);
     int ahead = (int) ticking.stream().filter(ElectionPolicy::hasFastTimer).count();
     for (ElectionPolicy replica : affected) {
       replica.beginFastElection(failedBroker, ahead++ * MILLIS_PER_GROUP, now);
       ticking.add(replica);
     }
+  }
+
+  private void addToWave(List<ElectionPolicy> affected, String cause) {
+    boolean tickIsScheduled = needsTicks();
+    wave.add(affected, cause, nowMillis.getAsLong());
     if (!tickIsScheduled) {
       scheduleTick();
     }
@@ -99,11 +103,7 @@ public final class ElectionDriver implements AutoCloseable {
         found.stream().filter(each -> leaderless.contains(each) && !wave.contains(each)).toList();
     leaderless = Set.copyOf(found);
     if (!lasting.isEmpty()) {
-      boolean tickIsScheduled = needsTicks();
-      wave.add(lasting, "leaders fell silent or stepped down", nowMillis.getAsLong());
-      if (!tickIsScheduled) {
-        scheduleTick();
-      }
+      addToWave(lasting, "leaders fell silent or stepped down");
     }
   }
 

@@ -21,7 +21,7 @@ final class ElectionWave {
 
   private static final Logger LOG = LoggerFactory.getLogger(ElectionWave.class);
 
-  /** The replicas of a new topic start one after another, and still belong to one wave. */
+  /** A wave ends after this time without a change, so that it spans the start of a new topic. */
   private static final long QUIET_MILLIS = 1000;
 
   private static final long FIRST_WARNING_MILLIS = 10_000;
