@@ -296,15 +296,36 @@ public final class HardStateStore implements AutoCloseable {
    * later process finds them in the page cache. The lowest of several failures applies.
    */
   public void saveSyncFailure(String group, RecoveryPoint point) throws IOException {
+    await(change(group, record -> setSyncFailure(group, record, point)));
+  }
+
+  /**
+   * Like {@link #saveSyncFailure}, for a replica that has acknowledged the entries after {@code
+   * point}, and must resync. This is one write, because a crash between two would leave a replica
+   * that neither votes nor knows where it has stopped. It could then not resync without a leader.
+   *
+   * @param stoppedAt see {@link HardState#stoppedAt}
+   */
+  public void saveLostAcks(
+      String group, RecoveryPoint point, String reason, @Nullable LastEntry stoppedAt)
+      throws IOException {
     await(
         change(
             group,
             record -> {
-              HardState state = state(group);
-              if (!state.syncFailed() || point.index() < state.syncFailedAfter()) {
-                setRecoveryPoint(record.setSyncFailedFrom(point.index() + 1), point);
+              setSyncFailure(group, record, point);
+              record.setHealth(StoredHealth.STORED_SUSPECT).setReason(reason).clearCorruptIndex();
+              if (stoppedAt != null) {
+                record.setStoppedAt(stoppedAt);
               }
             }));
+  }
+
+  private void setSyncFailure(String group, GroupRecord.Builder record, RecoveryPoint point) {
+    HardState state = state(group);
+    if (!state.syncFailed() || point.index() < state.syncFailedAfter()) {
+      setRecoveryPoint(record.setSyncFailedFrom(point.index() + 1), point);
+    }
   }
 
   /**

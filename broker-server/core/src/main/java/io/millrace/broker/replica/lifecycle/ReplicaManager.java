@@ -401,10 +401,11 @@ public final class ReplicaManager implements AutoCloseable {
     boolean syncsBeforeAck = slot.spec.syncsBeforeAck(stateOf(slot));
     if (syncsBeforeAck ? log.failed() : log.durabilityUnknown()) {
       try {
-        hardState.saveSyncFailure(slot.spec.groupId(), log.recoveryPoint());
         if (!syncsBeforeAck && stateOf(slot).isHealthy()) {
-          hardState.saveHealth(slot.spec.groupId(), StoredHealth.STORED_SUSPECT, reason);
-          saveLastEntry(slot, log);
+          hardState.saveLostAcks(
+              slot.spec.groupId(), log.recoveryPoint(), reason, lastEntry(slot, log));
+        } else {
+          hardState.saveSyncFailure(slot.spec.groupId(), log.recoveryPoint());
         }
       } catch (IOException e) {
         // The store keeps the flag in memory, where ReplicaLoader will find it.
@@ -417,12 +418,22 @@ public final class ReplicaManager implements AutoCloseable {
   /** Records how far a replica may have acknowledged, so that it can resync without a leader. */
   private void saveLastEntry(ReplicaSlot slot, PartitionLog log) {
     try {
-      long term = ReplicaSource.lastTerm(context.disk(), log);
-      hardState.saveStoppedAt(
-          slot.spec.groupId(),
-          LastEntry.newBuilder().setIndex(log.lastIndex()).setTerm(term).build());
+      LastEntry last = lastEntry(slot, log);
+      if (last != null) {
+        hardState.saveStoppedAt(slot.spec.groupId(), last);
+      }
     } catch (IOException e) {
       LOG.error("{}: failed to persist the end of the log", slot.spec.displayName(), e);
+    }
+  }
+
+  private @Nullable LastEntry lastEntry(ReplicaSlot slot, PartitionLog log) {
+    try {
+      long term = ReplicaSource.lastTerm(context.disk(), log);
+      return LastEntry.newBuilder().setIndex(log.lastIndex()).setTerm(term).build();
+    } catch (IOException e) {
+      LOG.error("{}: failed to read the end of the log", slot.spec.displayName(), e);
+      return null;
     }
   }
 
