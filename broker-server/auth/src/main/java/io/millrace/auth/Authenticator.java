@@ -126,9 +126,8 @@ public final class Authenticator {
     if (!loaded && !users.byName().containsKey(name)) {
       throw new RejectedException(
           ErrorCode.NOT_READY,
-          "The broker cannot check logins until it has reached the metadata leader. If a majority of"
-              + " the brokers is lost for good, run `broker reset-admin USER --config FILE` on this"
-              + " broker's machine, and log in as that user");
+          "This login cannot be checked until a majority of the brokers is running. Start the other"
+              + " brokers. Only if they are lost for good, see docs/guides/security.md");
     }
     if (users.byName().isEmpty()) {
       throw new RejectedException(

@@ -126,7 +126,7 @@ public record RequestRules(
       case OFFSET_FETCH -> rule(OffsetFetchRequest.parser(), RequestRules::fetchOffsets);
       case GROUP_DESCRIBE ->
           needs(GROUP_DESCRIBE, GroupDescribeRequest.parser(), r -> r.getGroup());
-      case GROUP_DELETE -> needs(GROUP_ADMIN, GroupDeleteRequest.parser(), r -> r.getGroup());
+      case GROUP_DELETE -> rule(GroupDeleteRequest.parser(), RequestRules::deleteGroup);
       case GROUP_RESET -> rule(GroupResetRequest.parser(), RequestRules::reset);
       case GROUP_ERASE -> needs(GROUP_ADMIN, GroupEraseRequest.parser(), r -> r.getGroup());
 
@@ -229,6 +229,11 @@ public record RequestRules(
   private static void reset(Caller caller, GroupResetRequest request) {
     caller.require(GROUP_ADMIN, request.getGroup());
     request.getOffsetsList().forEach(offset -> caller.require(TOPIC_READ, offset.getTopic()));
+  }
+
+  private static void deleteGroup(Caller caller, GroupDeleteRequest request) {
+    caller.require(GROUP_ADMIN, request.getGroup());
+    caller.requireIfNamed(TOPIC_DESCRIBE, request.getTopic());
   }
 
   private static void fetchOffsets(Caller caller, OffsetFetchRequest request) {

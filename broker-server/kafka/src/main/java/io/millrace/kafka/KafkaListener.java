@@ -38,6 +38,8 @@ import java.net.InetSocketAddress;
 import java.util.List;
 import java.util.concurrent.ExecutorService;
 import java.util.stream.Stream;
+import org.apache.kafka.common.protocol.ApiKeys;
+import org.apache.kafka.common.protocol.Errors;
 import org.jspecify.annotations.Nullable;
 
 /** Wires the Kafka handlers and serves them on {@code kafka.listen}. */
@@ -89,6 +91,7 @@ public final class KafkaListener implements Extension {
   @Override
   public void install(BrokerServices broker) {
     broker.metadataGroup().addPart(DynamicConfigs.NONE);
+    broker.metadata().setTopicDefaults(new BrokerConfigs(broker)::topicDefaults);
   }
 
   @Override
@@ -109,6 +112,7 @@ public final class KafkaListener implements Extension {
     new QuorumApi(broker).register(apis);
     new AclApis(broker, auth.apis()).register(apis);
     new UserApis(broker, auth.apis()).register(apis);
+    addAbsentFeatures(apis);
     new ProduceApis(broker, partitions).register(apis);
     new FetchApi(broker, partitions).register(apis);
     new LogOffsetApis(broker, partitions).register(apis);
@@ -152,6 +156,23 @@ public final class KafkaListener implements Extension {
   private static int sizeOf(MetadataState cluster) {
     return cluster.groups().size()
         + cluster.topics().stream().mapToInt(topic -> topic.partitions().size()).sum();
+  }
+
+  private static void addAbsentFeatures(ApiTable apis) {
+    Errors noTokens = Errors.DELEGATION_TOKEN_AUTH_DISABLED;
+    String reason = "Millrace has no delegation tokens";
+    apis.addRejected(ApiKeys.CREATE_DELEGATION_TOKEN, 1, 3, noTokens, reason);
+    apis.addRejected(ApiKeys.RENEW_DELEGATION_TOKEN, 1, 2, noTokens, reason);
+    apis.addRejected(ApiKeys.EXPIRE_DELEGATION_TOKEN, 1, 2, noTokens, reason);
+    apis.addRejected(ApiKeys.DESCRIBE_DELEGATION_TOKEN, 1, 3, noTokens, reason);
+    apis.addRejected(
+        ApiKeys.ALTER_REPLICA_LOG_DIRS,
+        1,
+        2,
+        Errors.LOG_DIR_NOT_FOUND,
+        "A broker has one data directory");
+    apis.addRejected(
+        ApiKeys.ALTER_CLIENT_QUOTAS, 0, 1, Errors.INVALID_REQUEST, "Millrace has no client quotas");
   }
 
   /** The broker's server closes the port and its connections. */

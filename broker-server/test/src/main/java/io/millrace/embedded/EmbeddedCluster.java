@@ -24,6 +24,7 @@ import io.millrace.protocol.message.CreateTopicRequest;
 import io.millrace.protocol.message.ErrorInfo;
 import io.millrace.protocol.message.MetadataRequest;
 import io.millrace.protocol.message.MetadataResponse;
+import java.io.File;
 import java.io.IOException;
 import java.net.InetSocketAddress;
 import java.nio.file.Files;
@@ -34,6 +35,7 @@ import java.util.Comparator;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.Objects;
 import java.util.Properties;
 import java.util.TreeMap;
 import java.util.TreeSet;
@@ -261,6 +263,9 @@ public final class EmbeddedCluster implements AutoCloseable {
   private final StablePorts ports = new StablePorts();
   private int powerLosses;
 
+  /** Removes a temporary directory if the JVM exits before {@link #close}. */
+  private final Thread exitHook = new Thread(this::deleteOnExit, "millrace-embedded-exit");
+
   private EmbeddedCluster(Builder builder) throws IOException {
     initialBrokers = builder.brokers;
     stableLeaders = builder.stableLeaders;
@@ -270,6 +275,21 @@ public final class EmbeddedCluster implements AutoCloseable {
     directory =
         requireNonNull(
             temporary ? Files.createTempDirectory("millrace-embedded") : builder.directory);
+    if (temporary) {
+      Runtime.getRuntime().addShutdownHook(exitHook);
+    }
+  }
+
+  /** The JVM deletes these files after all shutdown hooks, which may still be using the brokers. */
+  private void deleteOnExit() {
+    deleteOnExit(directory.toFile());
+  }
+
+  private static void deleteOnExit(File file) {
+    file.deleteOnExit();
+    for (File child : Objects.requireNonNullElse(file.listFiles(), new File[0])) {
+      deleteOnExit(child);
+    }
   }
 
   /** Returns a builder for three brokers in a temporary directory. */
@@ -652,6 +672,11 @@ public final class EmbeddedCluster implements AutoCloseable {
     ports.close();
     if (temporary) {
       deleteTree(directory);
+      try {
+        Runtime.getRuntime().removeShutdownHook(exitHook);
+      } catch (IllegalStateException exiting) {
+        // A shutdown hook has closed the cluster.
+      }
     }
   }
 }

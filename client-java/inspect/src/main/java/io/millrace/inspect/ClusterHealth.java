@@ -206,6 +206,46 @@ public final class ClusterHealth {
         .orElse(null);
   }
 
+  /** Returns a broker's address for Kafka clients, or null. */
+  public @Nullable String kafkaAddress(int broker) {
+    return registration(broker)
+        .map(BrokerInfo::getKafkaAddress)
+        .filter(address -> !address.isEmpty())
+        .orElse(null);
+  }
+
+  /** Says what users cannot do because leaders are missing, and which brokers that needs. */
+  public Optional<String> outage() {
+    List<RaftGroupView> leaderless =
+        groups().stream().filter(group -> group.leaderId() == null).toList();
+    long partitions = leaderless.stream().filter(group -> !group.isMetadata()).count();
+    List<String> losses = new ArrayList<>();
+    if (statuses.isEmpty()) {
+      losses.add("No record can be read or written.");
+    } else if (partitions > 0) {
+      losses.add(
+          "%s of %s cannot be read or written."
+              .formatted(
+                  Formats.count(partitions), Formats.count(groups().size() - 1, "partition")));
+    }
+    if (partitions < leaderless.size() && !statuses.isEmpty()) {
+      losses.add("Topics and group members cannot change.");
+    }
+    List<Integer> missing =
+        brokers.stream()
+            .map(Broker::id)
+            .filter(id -> !statuses.containsKey(id))
+            .filter(
+                id ->
+                    leaderless.stream()
+                        .anyMatch(group -> group.voters().isEmpty() || group.voters().contains(id)))
+            .toList();
+    if (!missing.isEmpty()) {
+      losses.add("Bring back " + Formats.brokers(missing) + ".");
+    }
+    return leaderless.isEmpty() ? Optional.empty() : Optional.of(String.join(" ", losses));
+  }
+
   public List<PossibleLoss> acceptedLosses() {
     return metadata.getLossesList();
   }

@@ -25,6 +25,8 @@ import io.millrace.common.TopicPartition;
 import io.millrace.protocol.message.BareResponse;
 import io.millrace.protocol.message.BrokerStatusRequest;
 import io.millrace.protocol.message.BrokerStatusResponse;
+import io.millrace.protocol.message.ClaimResult;
+import io.millrace.protocol.message.CommitPartition;
 import io.millrace.protocol.message.DecommissionAction;
 import io.millrace.protocol.message.DecommissionRequest;
 import io.millrace.protocol.message.DeleteRecordsPartition;
@@ -46,6 +48,7 @@ import io.millrace.protocol.message.ReassignResponse;
 import io.millrace.protocol.message.RebuildReplicaRequest;
 import io.millrace.protocol.message.RecoverGroupRequest;
 import io.millrace.protocol.message.RecoverGroupResponse;
+import io.millrace.protocol.message.TopicSettings;
 import io.netty.buffer.ByteBuf;
 import io.netty.buffer.ByteBufUtil;
 import io.netty.buffer.Unpooled;
@@ -56,6 +59,7 @@ import java.util.Collection;
 import java.util.List;
 import java.util.Map;
 import java.util.TreeSet;
+import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.Function;
 import java.util.function.Supplier;
@@ -95,6 +99,14 @@ public final class ClusterOperations {
     return toBroker(brokerId, Api.BROKER_STATUS, ctx -> request.setContext(ctx).build());
   }
 
+  /** Returns a broker's status, with what other retention limits would do to a topic. */
+  public CompletableFuture<BrokerStatusResponse> planRetention(
+      int brokerId, String topic, TopicSettings settings) {
+    var request =
+        BrokerStatusRequest.newBuilder().setSegmentsOf(topic).setPlannedSettings(settings);
+    return toBroker(brokerId, Api.BROKER_STATUS, ctx -> request.setContext(ctx).build());
+  }
+
   /**
    * Returns the status of one replica, including its recent terms and elections. The response lists
    * no replica if the broker has none in that Raft group, or the user may not describe its topic.
@@ -118,9 +130,22 @@ public final class ClusterOperations {
     return context.callbacks().deliver(admin.groups().details(group));
   }
 
-  CompletableFuture<Map<TopicPartition, OffsetFetchResult>> groupOffsets(
+  /** Returns a group's state in each partition, also where it has no offset. */
+  public CompletableFuture<Map<TopicPartition, OffsetFetchResult>> groupOffsets(
       String group, List<TopicPartition> partitions) {
     return admin.groups().offsets(Checks.anyGroupName(group), partitions, context.newDeadline());
+  }
+
+  CompletableFuture<ClaimResult> claim(String group, TopicPartition partition, long epoch) {
+    String member = UUID.randomUUID().toString();
+    return admin.groups().claim(group, member, partition, epoch, context.newDeadline());
+  }
+
+  /** Sends a commit, in which only the partition is missing. */
+  CompletableFuture<Void> commit(String group, TopicPartition partition, CommitPartition commit) {
+    return admin
+        .groups()
+        .commit(group, Map.of(partition, commit.getOffset()), commit, context.newDeadline());
   }
 
   /**

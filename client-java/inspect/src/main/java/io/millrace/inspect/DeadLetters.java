@@ -16,6 +16,8 @@ import io.millrace.common.ErrorCode;
 import io.millrace.common.MillraceException;
 import io.millrace.common.TopicPartition;
 import io.millrace.protocol.batch.BatchHeader;
+import io.millrace.protocol.message.CommitPartition;
+import io.millrace.protocol.message.OffsetFetchResult;
 import io.millrace.protocol.topic.ProcessedRanges;
 import java.nio.ByteBuffer;
 import java.nio.charset.StandardCharsets;
@@ -25,6 +27,7 @@ import java.util.Arrays;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.atomic.AtomicLong;
 import java.util.stream.LongStream;
 import org.jspecify.annotations.Nullable;
@@ -41,6 +44,9 @@ public final class DeadLetters {
    * request, whose response has at most this many ranges.
    */
   private static final int MAX_RANGES = ProcessedRanges.MAX_PER_MESSAGE;
+
+  /** How long the claim of a {@link Marker} holds without being renewed. */
+  private static final long CLAIM_MILLIS = 15_000;
 
   private static final int PREFETCH_RECORDS = 10_000;
   private static final long CHUNK_BYTES = 1 << 20;
@@ -76,7 +82,7 @@ public final class DeadLetters {
   private final Map<TopicPartition, Long> starts = new LinkedHashMap<>();
   private final Map<TopicPartition, Long> ends = new LinkedHashMap<>();
   private final Map<TopicPartition, CommittedOffset> marks = new LinkedHashMap<>();
-  private final Marker marker = new Marker();
+  private final Marker marker;
 
   public DeadLetters(MillraceClient client, String topic, Duration timeout)
       throws InterruptedException {
@@ -92,6 +98,7 @@ public final class DeadLetters {
     this.admin = client.admin();
     this.timeout = timeout;
     this.topic = topic;
+    this.marker = new Marker();
     int count = Calls.await(admin.describeTopic(topic), timeout).partitions().size();
     for (int p = 0; p < count; p++) {
       partitions.add(new TopicPartition(topic, p));
@@ -213,9 +220,54 @@ public final class DeadLetters {
     return mark == null || !mark.isProcessed(offset);
   }
 
-  /** Collects redriven or purged records and marks them in batches. */
-  public final class Marker {
+  /**
+   * Collects redriven or purged records and marks them in batches.
+   *
+   * <p>Only one command may do so at a time. It claims the topic's first partition as a group
+   * member would, and each {@link #store} renews that claim. After a crash, the next command takes
+   * over with a higher epoch, which fences the first if it was only paused.
+   */
+  @SuppressWarnings("try") // Commands let an interrupt end them.
+  public final class Marker implements AutoCloseable {
     private final Map<TopicPartition, List<ProcessedRange>> pending = new LinkedHashMap<>();
+    private final ClusterOperations operations = ClusterOperations.of(client.admin());
+    private long claimEpoch;
+
+    /** Throws if another command is at work, and otherwise returns the latest claim's epoch. */
+    public long requireUnclaimed() throws InterruptedException {
+      TopicPartition first = partitions.get(0);
+      var states = Calls.await(operations.groupOffsets(PROGRESS_GROUP, List.of(first)), timeout);
+      OffsetFetchResult state = requireNonNull(states.get(first));
+      if (!state.getHolder().isEmpty()
+          && state.hasIdleMillis()
+          && state.getIdleMillis() < CLAIM_MILLIS) {
+        throw inUse();
+      }
+      return state.getFenceEpoch();
+    }
+
+    /** Begins to mark, and reads the marks again. Throws if another command is at work. */
+    public Marker claim() throws InterruptedException {
+      claimEpoch = requireUnclaimed() + 1;
+      awaitUnlessFenced(operations.claim(PROGRESS_GROUP, partitions.get(0), claimEpoch));
+      store();
+      return this;
+    }
+
+    private void awaitUnlessFenced(CompletableFuture<?> call) throws InterruptedException {
+      try {
+        Calls.await(call, timeout);
+      } catch (MillraceException e) {
+        throw e.code() == ErrorCode.CLAIM_FENCED ? inUse() : e;
+      }
+    }
+
+    private MillraceException inUse() {
+      return new MillraceException(
+          ErrorCode.GROUP_ACTIVE,
+          "another redrive or purge is working on %s; wait until it has ended, or for %d s if it was killed"
+              .formatted(topic, CLAIM_MILLIS / 1000));
+    }
 
     /** Throws if marking the record would exceed the range limit. Call before acting on it. */
     public void checkCanMark(ConsumerRecord<byte[], byte[]> letter) {
@@ -282,11 +334,31 @@ public final class DeadLetters {
       return below;
     }
 
+    /** Stores the marks, and renews the claim. */
     public void store() throws InterruptedException {
-      for (Map.Entry<TopicPartition, List<ProcessedRange>> each : pending.entrySet()) {
-        List<ProcessedRange> ranges = new ArrayList<>(each.getValue());
-        long below = dropBelow(each.getKey(), ranges);
-        Calls.await(admin.markProcessed(PROGRESS_GROUP, each.getKey(), below, ranges), timeout);
+      store(false);
+    }
+
+    /** Stores the marks, and releases the claim. */
+    @Override
+    public void close() throws InterruptedException {
+      store(true);
+    }
+
+    private void store(boolean release) throws InterruptedException {
+      // The claimed partition comes last, so that a successor finds all marks.
+      for (int i = partitions.size() - 1; i >= 0; i--) {
+        TopicPartition tp = partitions.get(i);
+        List<ProcessedRange> ranges = new ArrayList<>(pending.getOrDefault(tp, List.of()));
+        var commit = CommitPartition.newBuilder().setOffset(dropBelow(tp, ranges));
+        ranges.forEach(
+            each -> commit.addProcessedBuilder().setFirst(each.first()).setEnd(each.end()));
+        if (i == 0) {
+          commit.setClaimEpoch(claimEpoch).setRelease(release);
+        }
+        if (i == 0 || pending.containsKey(tp)) {
+          awaitUnlessFenced(operations.commit(PROGRESS_GROUP, tp, commit.build()));
+        }
       }
       marks.putAll(Calls.await(admin.committedOffsets(PROGRESS_GROUP, partitions), timeout));
       pending.forEach((tp, ranges) -> requireMarked(tp, ranges, marks.get(tp)));

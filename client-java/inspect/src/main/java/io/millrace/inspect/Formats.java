@@ -68,7 +68,11 @@ public final class Formats {
     if (seconds < 3_600) {
       return seconds / 60 + " min " + seconds % 60 + " s";
     }
-    return seconds / 3_600 + " h " + seconds / 60 % 60 + " min";
+    if (seconds < 86_400) {
+      return seconds / 3_600 + " h " + seconds / 60 % 60 + " min";
+    }
+    long hours = seconds / 3_600;
+    return hours / 24 + " d" + (hours % 24 == 0 ? "" : " " + hours % 24 + " h");
   }
 
   /** Returns the name that commands accept, such as {@code orders/0}. */

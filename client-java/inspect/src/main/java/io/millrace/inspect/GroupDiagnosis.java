@@ -11,6 +11,7 @@ import java.nio.charset.StandardCharsets;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
+import org.jspecify.annotations.Nullable;
 
 /** Explains why a consumer group is lagging. */
 final class GroupDiagnosis {
@@ -19,13 +20,15 @@ final class GroupDiagnosis {
   private final MillraceClient client;
   private final GroupDetails group;
   private final Deadline readDeadline;
+  private final LagTrends trends;
 
   /**
    * Starts a diagnosis.
    *
    * @param readTime the total time for reading the keys of stuck records; later keys are omitted
    */
-  GroupDiagnosis(MillraceClient client, GroupDetails group, Duration readTime) {
+  GroupDiagnosis(MillraceClient client, GroupDetails group, Duration readTime, LagTrends trends) {
+    this.trends = trends;
     this.client = client;
     this.group = group;
     this.readDeadline = Deadline.after(readTime.toMillis());
@@ -38,7 +41,9 @@ final class GroupDiagnosis {
   /** Returns an empty list unless the member is idle or reports a problem of its own. */
   static List<String> reasons(GroupMemberInfo member) {
     List<String> reasons = new ArrayList<>();
-    if (member.getAssignedCount() == 0 && member.getPendingCount() == 0) {
+    // Programs such as a schema registry use a group only to elect a leader.
+    boolean subscribes = member.getTopicsCount() + member.getPatternsCount() > 0;
+    if (subscribes && member.getAssignedCount() == 0 && member.getPendingCount() == 0) {
       reasons.add("idle, no partition is available for it");
     }
     for (MemberNote note : member.getNotesList()) {
@@ -60,13 +65,20 @@ final class GroupDiagnosis {
       reasons.add(
           each.getRecordsLost() + " records were removed by retention before they were processed");
     }
-    if (each.getCommitted() && each.getLagRecords() == 0) {
+    if (hasLag(each) && each.getLagRecords() == 0) {
       reasons.add("up to date");
       addHolds(each, reasons);
       return reasons;
     }
     List<GroupMemberInfo> members = members();
+    if (hasLag(each) && !each.getHolder().isEmpty() && !members.isEmpty()) {
+      reasons.add(
+          trend(group.group() + " " + each.getTopic() + "/" + each.getPartition(), List.of(each)));
+    }
     addOwner(each, members, reasons);
+    if (each.getStartsAtBeginning()) {
+      reasons.add("it has no offset here yet, so all records count");
+    }
     addHolds(each, reasons);
     addNotes(each, members, reasons);
     if (each.getProcessedCount() > 0) {
@@ -84,6 +96,30 @@ final class GroupDiagnosis {
     return reasons;
   }
 
+  /** Returns whether the group has an offset in the partition, or is expected to read it. */
+  static boolean hasLag(OffsetFetchResult each) {
+    return each.getCommitted() || each.getStartsAtBeginning();
+  }
+
+  /** Explains the lag of all partitions together, or returns null if none has one. */
+  @Nullable String trend() {
+    var partitions = group.partitions().stream().filter(GroupDiagnosis::hasLag).toList();
+    // A sample can be compared only with one of as many partitions.
+    return partitions.isEmpty() ? null : trend(group.group() + " " + partitions.size(), partitions);
+  }
+
+  private String trend(String subject, List<OffsetFetchResult> partitions) {
+    return trends.explain(
+        subject,
+        new LagTrends.Lag(
+            partitions.stream().mapToLong(OffsetFetchResult::getLagRecords).sum(),
+            partitions.stream().mapToLong(OffsetFetchResult::getLagMillis).max().orElse(0),
+            !members().isEmpty(),
+            partitions.stream()
+                .mapToLong(each -> each.getHighWatermark() - each.getRecordsLost())
+                .sum()));
+  }
+
   private static void addHolds(OffsetFetchResult each, List<String> reasons) {
     if (!each.getBlocker().isEmpty()) {
       reasons.add(each.getBlocker());
@@ -95,7 +131,7 @@ final class GroupDiagnosis {
     }
   }
 
-  private static void addOwner(
+  private void addOwner(
       OffsetFetchResult each, List<GroupMemberInfo> members, List<String> reasons) {
     if (members.isEmpty()) {
       reasons.add("the group has no members");
@@ -118,10 +154,24 @@ final class GroupDiagnosis {
         return;
       }
     }
+    if (members.stream().allMatch(member -> ignores(member, each.getTopic()))) {
+      reasons.add(
+          "no member reads this topic; to drop it, run: group delete %s --topic %s"
+              .formatted(group.group(), each.getTopic()));
+      return;
+    }
     reasons.add(
         each.getHolder().isEmpty()
             ? "not claimed by any member"
             : "owned by member " + each.getHolder());
+  }
+
+  /** Returns false also if the member's subscription is unknown, or has a pattern. */
+  private static boolean ignores(GroupMemberInfo member, String topic) {
+    return member.getTopicsCount() > 0
+        && member.getPatternsCount() == 0
+        && member.getTopicsList().stream()
+            .noneMatch(name -> name.equals(topic) || name.matches(".*[*?].*"));
   }
 
   private static void addNotes(

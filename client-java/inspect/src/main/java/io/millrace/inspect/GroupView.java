@@ -19,6 +19,7 @@ import org.jspecify.annotations.Nullable;
  * A consumer group as operators see it. In all parts of this view, null means unknown or none.
  *
  * @param protocol native or kafka; null if the group has never had members
+ * @param trend where the lag of all partitions is heading, or null without any
  * @param errors one message for each broker or partition that did not respond
  */
 public record GroupView(
@@ -29,6 +30,7 @@ public record GroupView(
     List<Member> members,
     List<Note> notes,
     List<Partition> partitions,
+    @Nullable String trend,
     List<String> errors) {
 
   /** A member. {@code reasons} explains why it is idle or in trouble. */
@@ -76,16 +78,24 @@ public record GroupView(
    * Builds the view.
    *
    * @param readTime how long this may block to read the keys of stuck records; may be zero
+   * @param trends has the samples of earlier views
    */
-  public static GroupView of(MillraceClient client, GroupDetails details, Duration readTime) {
-    var diagnosis = new GroupDiagnosis(client, details, readTime);
+  public static GroupView of(
+      MillraceClient client, GroupDetails details, Duration readTime, LagTrends trends) {
+    var diagnosis = new GroupDiagnosis(client, details, readTime, trends);
     GroupDescribeResponse group =
         Objects.requireNonNullElse(
             details.membership(), GroupDescribeResponse.getDefaultInstance());
     List<String> errors = new ArrayList<>(details.brokerErrors());
     List<Partition> partitions = new ArrayList<>();
     for (OffsetFetchResult each : details.partitions()) {
-      partitions.add(partition(each, diagnosis.reasons(each)));
+      // Deleted offsets leave only a fence, which is no longer a part of the group.
+      if (each.hasError()
+          || GroupDiagnosis.hasLag(each)
+          || each.getStaged()
+          || !each.getHolder().isEmpty()) {
+        partitions.add(partition(each, diagnosis.reasons(each)));
+      }
       if (each.hasError()) {
         errors.add(each.getTopic() + "/" + each.getPartition() + ": " + each.getError().getText());
       }
@@ -103,6 +113,7 @@ public record GroupView(
         group.getMembersList().stream().map(GroupView::member).toList(),
         notes,
         partitions,
+        diagnosis.trend(),
         errors);
   }
 
@@ -134,6 +145,7 @@ public record GroupView(
 
   private static Partition partition(OffsetFetchResult each, List<String> reasons) {
     boolean committed = each.getCommitted();
+    boolean hasLag = GroupDiagnosis.hasLag(each);
     return new Partition(
         each.getTopic(),
         each.getPartition(),
@@ -141,10 +153,10 @@ public record GroupView(
         each.getProcessedRecords(),
         each.getLogStartOffset(),
         each.hasError() ? null : each.getHighWatermark(),
-        committed ? each.getLagRecords() : null,
-        committed ? each.getLagMillis() : null,
+        hasLag ? each.getLagRecords() : null,
+        hasLag ? each.getLagMillis() : null,
         each.getRecordsLost(),
-        committed && each.getRetentionLeftMillis() >= 0 ? each.getRetentionLeftMillis() : null,
+        hasLag && each.getRetentionLeftMillis() >= 0 ? each.getRetentionLeftMillis() : null,
         orNull(each.getHolder()),
         each.getFenceEpoch(),
         reasons);

@@ -1,15 +1,15 @@
 package io.millrace.inspect;
 
+import static java.util.Objects.requireNonNull;
+
 import io.millrace.client.MillraceClient;
 import io.millrace.client.admin.CleanupPolicy;
-import io.millrace.client.admin.OffsetSpec;
+import io.millrace.client.admin.TopicDescription;
 import io.millrace.client.consumer.ConsumerConfig;
 import io.millrace.client.consumer.ConsumerRecord;
-import io.millrace.client.consumer.DataLossPolicy;
 import io.millrace.client.consumer.FailureHeaders;
-import io.millrace.client.consumer.Prefetch;
-import io.millrace.client.consumer.Reader;
 import io.millrace.client.errors.RecordTooLargeException;
+import io.millrace.client.internal.util.Deadline;
 import io.millrace.client.internal.util.TextHeaders;
 import io.millrace.client.producer.MessageIds;
 import io.millrace.client.producer.Producer;
@@ -22,13 +22,12 @@ import io.millrace.common.Header;
 import io.millrace.common.MillraceException;
 import io.millrace.common.QueueHeaders;
 import io.millrace.common.TopicPartition;
-import java.nio.ByteBuffer;
-import java.nio.charset.StandardCharsets;
 import java.time.Duration;
 import java.util.ArrayList;
+import java.util.HashMap;
 import java.util.List;
-import java.util.Set;
-import java.util.TreeSet;
+import java.util.Map;
+import java.util.function.BooleanSupplier;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -38,80 +37,91 @@ import org.jspecify.annotations.Nullable;
  * Records are sent one at a time to preserve their order, and are marked after they are
  * acknowledged. After a crash, the next run may resend a few.
  *
- * <p>Each record carries the id of this run. The run counts that id in the dead-letter topic, and
- * stops if too many records fail again. A dead letter that cannot be sent back is reported and
- * stays open, and the run continues. Not thread-safe.
+ * <p>The run begins with a few records, and each that is processed lets it send two more, as in
+ * TCP's slow start (RFC 5681). One that fails again earns nothing. So a handler that is still
+ * broken gets five records, whereas a few bad ones among many good ones do not stop the run:
+ *
+ * <pre>
+ * sent   processed   failed again
+ *    5           0              0    the run waits
+ *   13           4              1    it continues
+ *    5           0              5    instead: it stops
+ * </pre>
+ *
+ * <p>A dead letter that cannot be sent back is reported and stays open, and the run continues. Not
+ * thread-safe.
  */
 public final class Redrive {
 
-  /** The header that identifies the latest run to send a record. */
-  static final String RUN = FailureHeaderNames.REDRIVE_RUN;
+  private static final int FIRST_RECORDS = 5;
 
-  /** Limits one look at the returned records, in case dead letters keep arriving. */
-  private static final int MAX_POLLS = 500;
+  /** The most records that may be unfinished or have failed again. */
+  private static final int MAX_UNPROCESSED = 500;
 
   private static final int MARK_EVERY = 100;
-  private static final long MARK_NANOS = 1_000_000_000L;
-  private static final long FINAL_CHECK_MILLIS = 2_000;
-
-  /** The stop ratio applies only after this many redriven records have failed again. */
-  private static final long MIN_RETURNED = 5;
+  private static final long MARK_MILLIS = 1_000;
+  private static final long POLL_MILLIS = 100;
 
   /** Paces a run and receives its progress. It is called on the thread that calls {@link #run}. */
   public interface Listener {
     /** Called before each record. It may wait to limit the rate, or return false to end the run. */
-    boolean beforeSend(long sent, long returned) throws InterruptedException;
+    boolean beforeSend(long sent, long processed) throws InterruptedException;
+
+    /** Called while the run waits for records to be processed. Returning false ends the run. */
+    default boolean waiting(long sent, long processed) {
+      return true;
+    }
 
     /** Receives the position and the problem of a dead letter that stays open. */
     default void skipped(String text) {}
   }
 
   /**
-   * The outcome of a run.
+   * The outcome of a run. Without waiting, no record counts as processed or failed.
    *
    * @param skipped the dead letters that could not be sent back
-   * @param firstSkipped the first of those, with the reason
-   * @param stopped whether too many records failed again
-   * @param targets the topics that received records
-   * @param groups the groups that the records belong to
+   * @param stopped whether the run has left selected dead letters unsent
+   * @param problem why not every selected record is done, or null if all are
    */
   public record Result(
       long sent,
-      long returned,
+      long processed,
+      long failedAgain,
       long skipped,
-      String firstSkipped,
       boolean stopped,
-      Set<String> targets,
-      Set<String> groups) {}
+      @Nullable String problem) {}
 
   private final MillraceClient client;
   private final DeadLetters letters;
   private final DeadLetters.Marker marker;
-  private final double stopRatio;
+  private final boolean waits;
   private final Duration timeout;
   private final String run = MessageIds.next().toString();
-  private final Set<String> targets = new TreeSet<>();
-  private final Set<String> groups = new TreeSet<>();
+  private final RedrivenCopies copies;
 
-  @SuppressWarnings("NullAway.Init") // Set by run.
-  private Reader<byte[], byte[]> watch;
+  /** For each original topic, the first offset in each partition since the topic last grew. */
+  private final Map<String, List<Long>> grownAt = new HashMap<>();
 
   private long sent;
-  private long returned;
   private long skipped;
   private String firstSkipped = "";
-  private long markedNanos = System.nanoTime();
+  private Deadline markDue = Deadline.after(MARK_MILLIS);
   private boolean stopped;
 
-  /** A run stops when the fraction {@code stopRatio} of the sent records has failed again. */
-  public Redrive(MillraceClient client, DeadLetters letters, double stopRatio, Duration timeout) {
+  /**
+   * @param waits false to send all records, even if none is processed
+   * @param timeout limits each request, and the wait for the next record to finish
+   */
+  public Redrive(MillraceClient client, DeadLetters letters, boolean waits, Duration timeout) {
     this.client = client;
     this.letters = letters;
     this.marker = letters.marker();
-    this.stopRatio = stopRatio;
+    this.waits = waits;
     this.timeout = timeout;
+    this.copies = new RedrivenCopies(client, letters, run, timeout);
   }
 
+  /** Throws with the code GROUP_ACTIVE if another command is working on these dead letters. */
   public Result run(DeadLetters.Selection selection, Listener listener)
       throws InterruptedException {
     // The original topic may have accepted a record that fits its limit only when it is compressed.
@@ -120,43 +130,107 @@ public final class Redrive {
             .linger(Duration.ZERO)
             .maxBlock(Duration.ZERO)
             .compression(Compression.GZIP);
-    try (Producer<byte[], byte[]> producer = client.producer(config.build());
-        Reader<byte[], byte[]> reader =
-            Batches.reader(client, Prefetch.DEFAULT_RECORDS, DataLossPolicy.FAIL)) {
-      watch = reader;
-      watchFromNow();
-
-      try {
-        letters.forEachOpen(
-            selection,
-            letter -> {
-              marker.checkCanMark(letter);
-              if (!listener.beforeSend(sent, returned)) {
-                return false;
-              }
-              String problem = send(producer, letter);
-              if (problem == null) {
-                markAsSent(letter);
-              } else {
-                String text =
-                    "%s/%s/%s: %s"
-                        .formatted(letter.topic(), letter.partition(), letter.offset(), problem);
-                firstSkipped = skipped++ == 0 ? text : firstSkipped;
-                listener.skipped(text);
-              }
-              countReturned(0);
-
-              return !tooManyReturned();
-            });
-      } finally {
-        marker.store();
-      }
+    marker.claim();
+    try (marker;
+        Producer<byte[], byte[]> producer = client.producer(config.build())) {
+      letters.forEachOpen(
+          selection,
+          letter -> {
+            marker.checkCanMark(letter);
+            stopped =
+                !awaitOutcomes(this::hasRoom, listener)
+                    || !listener.beforeSend(sent, copies.processed());
+            if (!stopped) {
+              redrive(producer, letter, listener);
+            }
+            return !stopped;
+          });
       if (!stopped) {
-        countReturned(FINAL_CHECK_MILLIS);
-        tooManyReturned();
+        awaitOutcomes(() -> copies.unfinished() == 0, listener);
       }
     }
-    return new Result(sent, returned, skipped, firstSkipped, stopped, targets, groups);
+    return new Result(sent, copies.processed(), copies.failed(), skipped, stopped, problem());
+  }
+
+  private boolean hasRoom() {
+    long processed = copies.processed();
+    return !waits || sent - processed < Math.min(FIRST_RECORDS + processed, MAX_UNPROCESSED);
+  }
+
+  /** Returns false if the condition cannot be met, or no record has finished within the timeout. */
+  private boolean awaitOutcomes(BooleanSupplier condition, Listener listener)
+      throws InterruptedException {
+    Deadline patience = Deadline.after(timeout.toMillis());
+    while (!condition.getAsBoolean()) {
+      if (copies.unfinished() == 0
+          || patience.remainingMillis() == 0
+          || !listener.waiting(sent, copies.processed())) {
+        return false;
+      }
+      Thread.sleep(POLL_MILLIS);
+      storeMarksIfDue();
+      if (copies.update()) {
+        patience = Deadline.after(timeout.toMillis());
+      }
+    }
+    return true;
+  }
+
+  private @Nullable String problem() {
+    List<String> problems = new ArrayList<>();
+    if (copies.failed() > 0) {
+      problems.add(
+          "%s failed again, the last with: %s"
+              .formatted(Formats.count(copies.failed(), "record"), copies.lastFailure()));
+    }
+    if (copies.discarded() > 0) {
+      problems.add(
+          "up to %s expired or were purged in %s"
+              .formatted(Formats.count(copies.discarded(), "record"), copies.consumer()));
+    }
+    if (copies.unfinished() > 0) {
+      problems.add(
+          "%s has yet to finish %s; it may be stopped or still retrying, see '%s'"
+              .formatted(
+                  copies.consumer(),
+                  Formats.count(copies.unfinished(), "record"),
+                  copies.diagnosisCommand()));
+    }
+    if (skipped > 0) {
+      problems.add(
+          "%s could not be redriven, starting with %s. Inspect what is left with 'dlq show', and remove it with 'dlq purge'"
+              .formatted(Formats.count(skipped, "dead letter"), firstSkipped));
+    }
+    if (stopped) {
+      problems.add(
+          0, "stopped after " + Formats.count(sent, "record") + ", and the others stay open");
+    }
+    return problems.isEmpty() ? null : String.join("; ", problems);
+  }
+
+  private void redrive(
+      Producer<byte[], byte[]> producer, ConsumerRecord<byte[], byte[]> letter, Listener listener)
+      throws InterruptedException {
+    storeMarksIfDue(); // After a long pause, this finds out that another command has taken over.
+    String problem = send(producer, letter);
+    if (problem != null) {
+      String text =
+          "%s/%s/%s: %s".formatted(letter.topic(), letter.partition(), letter.offset(), problem);
+      firstSkipped = skipped++ == 0 ? text : firstSkipped;
+      listener.skipped(text);
+      return;
+    }
+    marker.add(letter);
+    if (++sent % MARK_EVERY == 0) {
+      marker.store();
+    }
+  }
+
+  private void storeMarksIfDue() throws InterruptedException {
+    if (markDue.remainingMillis() == 0) {
+      marker.store();
+      markDue = Deadline.after(MARK_MILLIS);
+    }
   }
 
   /**
@@ -169,38 +243,57 @@ public final class Redrive {
     if (isForged(letter)) {
       return "its headers name another topic or group, so it may be forged";
     }
-    ProducerRecord<byte[], byte[]> copy = copy(letter);
-    if (targets.add(copy.topic())) {
-      requireNotCompacted(copy.topic());
+    String topic = target(letter);
+    if (!grownAt.containsKey(topic)) {
+      grownAt.put(topic, lookUp(topic));
     }
     try {
-      Calls.await(producer.send(copy), timeout);
+      var stored = Calls.await(producer.send(inOriginalPartition(copy(letter), letter)), timeout);
+      if (waits) {
+        String name = letters.topic();
+        int end = name.length() - DeadLetterTopics.SUFFIX.length();
+        String group = name.substring(topic.length() < end ? topic.length() + 1 : 0, end);
+        copies.add(group, new TopicPartition(topic, stored.partition()), stored.offset());
+      }
       return null;
     } catch (RecordTooLargeException e) {
       return e.getMessage();
     }
   }
 
-  private void markAsSent(ConsumerRecord<byte[], byte[]> letter) throws InterruptedException {
-    FailureHeaders headers = FailureHeaders.of(letter);
-    if (headers != null && headers.group() != null) {
-      groups.add(headers.group());
-    }
-    marker.add(letter);
-    if (++sent % MARK_EVERY == 0 || System.nanoTime() - markedNanos >= MARK_NANOS) {
-      marker.store();
-      markedNanos = System.nanoTime();
-    }
-  }
-
-  private void requireNotCompacted(String topic) throws InterruptedException {
-    if (Calls.await(client.admin().describeTopic(topic), timeout).cleanupPolicy()
-        != CleanupPolicy.DELETE) {
+  /** Checks that a topic may get copies, and returns its entry for {@link #grownAt}. */
+  private List<Long> lookUp(String topic) throws InterruptedException {
+    TopicDescription found = Calls.await(client.admin().describeTopic(topic), timeout);
+    if (found.cleanupPolicy() != CleanupPolicy.DELETE) {
       throw new MillraceException(
           ErrorCode.REJECTED,
           "topic %s is compacted, so a redriven record could replace a newer value; consume %s instead"
               .formatted(topic, letters.topic()));
     }
+    List<TopicPartition> partitions = Offsets.partitions(found);
+    var call =
+        ClusterOperations.of(client.admin())
+            .groupOffsets(DeadLetterTopics.PROGRESS_GROUP, partitions);
+    var states = Calls.await(call, timeout);
+    return partitions.stream()
+        .map(each -> requireNonNull(states.get(each)).getGrownAtOffset())
+        .toList();
+  }
+
+  /**
+   * Returns a copy to the partition that has the other records of its key, however their producer
+   * has chosen it. Once the topic has grown, that is unknown, and the key decides.
+   */
+  private ProducerRecord<byte[], byte[]> inOriginalPartition(
+      ProducerRecord<byte[], byte[]> copy, ConsumerRecord<byte[], byte[]> letter) {
+    FailureHeaders origin = FailureHeaders.of(letter);
+    List<Long> firstOffsets = requireNonNull(grownAt.get(copy.topic()));
+    boolean known =
+        origin != null
+            && origin.originPartition() >= 0
+            && origin.originPartition() < firstOffsets.size()
+            && origin.originOffset() >= firstOffsets.get(origin.originPartition());
+    return known ? copy.withPartition(requireNonNull(origin).originPartition()) : copy;
   }
 
   /**
@@ -235,7 +328,7 @@ public final class Redrive {
         headers,
         QueueHeaders.PRIORITY,
         TextHeaders.text(letter.storedHeaders(), QueueHeaders.PRIORITY));
-    TextHeaders.add(headers, RUN, run);
+    TextHeaders.add(headers, FailureHeaderNames.REDRIVE_RUN, run);
     TextHeaders.add(
         headers,
         FailureHeaders.REDRIVE_GROUP,
@@ -243,37 +336,5 @@ public final class Redrive {
     String scope = QueueHeaders.redriveScope(target(letter), letter.key(), letter.value());
     TextHeaders.add(headers, QueueHeaders.REDRIVE_SCOPE, scope);
     return ProducerRecord.of(target(letter), letter.key(), letter.value()).withHeaders(headers);
-  }
-
-  /** Starts watching the dead-letter topic for records that fail again. */
-  private void watchFromNow() throws InterruptedException {
-    List<TopicPartition> watched = letters.partitions();
-    watch.assign(watched);
-    var ends = Calls.await(client.admin().listOffsets(watched, OffsetSpec.latest()), timeout);
-    ends.forEach((tp, end) -> watch.seek(tp, end.offset()));
-  }
-
-  private void countReturned(long waitMillis) {
-    long deadline = System.nanoTime() + waitMillis * 1_000_000;
-    ByteBuffer id = StandardCharsets.UTF_8.encode(run);
-    List<ConsumerRecord<byte[], byte[]>> batches;
-    int polls = 0;
-    do {
-      batches = watch.poll(Duration.ofMillis(Math.min(waitMillis, 200)));
-      for (var batch : batches) {
-        Batches.forEach(
-            batch,
-            Long.MAX_VALUE,
-            record -> {
-              returned += id.equals(record.header(RUN)) ? 1 : 0;
-              return true;
-            });
-      }
-    } while (System.nanoTime() - deadline < 0 || (!batches.isEmpty() && ++polls < MAX_POLLS));
-  }
-
-  private boolean tooManyReturned() {
-    stopped = returned >= MIN_RETURNED && returned >= Math.ceil(stopRatio * sent);
-    return stopped;
   }
 }

@@ -8,7 +8,7 @@ import static io.millrace.protocol.topic.Range.SECOND;
 import io.millrace.protocol.message.TopicSettingsOrBuilder;
 
 /**
- * Derives the segment limits from the retention limits. Retention deletes only whole segments, so a
+ * Derives the segment limits from the retention limits. Only whole segments leave the disk, so a
  * topic that keeps 10 MiB in segments of 128 MiB would exceed its limit twelvefold.
  */
 public final class SegmentDefaults {

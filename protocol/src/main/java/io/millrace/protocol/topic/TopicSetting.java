@@ -202,7 +202,7 @@ public enum TopicSetting {
    * fsync=always}.
    */
   public static TopicSettings effective(TopicSettings overrides) {
-    TopicSettings.Builder topic = overrides.toBuilder().clearKafkaConfigs();
+    TopicSettings.Builder topic = overrides.toBuilder().clearKafkaConfigs().clearInherited();
     for (TopicSetting setting : values()) {
       if (!setting.fallback.applies().test(topic)) {
         setting.clear(topic);
@@ -293,9 +293,36 @@ public enum TopicSetting {
 
   /** Removes the override, and the Kafka config that stood for it. */
   public void clear(TopicSettings.Builder topic) {
-    topic.clearField(field);
+    topic.clearField(field).removeInherited(key);
     if (kafkaName != null) {
       topic.removeKafkaConfigs(kafkaName);
+    }
+  }
+
+  /** Returns whether the topic's user has set the value, which is then not inherited. */
+  public boolean isOwn(TopicSettingsOrBuilder topic) {
+    return isSet(topic) && !topic.containsInherited(key);
+  }
+
+  /** Replaces the value by a copy of the cluster's default, or removes it if there is none. */
+  public void inherit(TopicSettings.Builder topic, TopicSettings defaults) {
+    clear(topic);
+    if (isSet(defaults)) {
+      set(topic, get(defaults));
+      topic.putInherited(key, defaults.getInheritedOrDefault(key, ""));
+      if (kafkaName != null && defaults.containsKafkaConfigs(kafkaName)) {
+        topic.putKafkaConfigs(kafkaName, defaults.getKafkaConfigsOrThrow(kafkaName));
+      }
+    }
+  }
+
+  /**
+   * Like {@link #inherit}, but changes only the topic's own value. MirrorMaker resets all others on
+   * every sync, and would otherwise apply a new retention limit to an old topic.
+   */
+  public void reset(TopicSettings.Builder topic, TopicSettings defaults) {
+    if (isOwn(topic)) {
+      inherit(topic, defaults);
     }
   }
 

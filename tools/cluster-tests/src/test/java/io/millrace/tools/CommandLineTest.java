@@ -33,8 +33,8 @@ class CommandLineTest {
     return List.of(
         Arguments.of("topic lsit", "did you mean list?"),
         Arguments.of("help consme", "did you mean consume?"),
-        Arguments.of("topic produce", "'produce' (see:"),
-        Arguments.of("broker list", "'list' (see:"),
+        Arguments.of("topic produce", "'produce'. The commands are: create, list, describe,"),
+        Arguments.of("broker list", "'list'. The commands are: "),
         Arguments.of("consume t --last 1 --from 5m", "--last cannot be used with"),
         Arguments.of("queue peek q --count 101", "between 1 and 100"),
         Arguments.of("produc t", "did you mean produce"),
@@ -135,6 +135,8 @@ class CommandLineTest {
         Arguments.of("topic create t --retention-time 99999d", "'99999d' is above 36525d"),
         Arguments.of("topic create t u", "Unmatched argument"),
         Arguments.of("topic creat t", "did you mean create?"),
+        Arguments.of("topic create t --xyz", "It takes: TOPIC, --bootstrap,"),
+        Arguments.of("consume t -g g --until-end --follow", "--until-end cannot be used with"),
         Arguments.of("topic xyz", "Unmatched argument"),
         Arguments.of(
             "topic sizes t --request-timeout 0", "--request-timeout must be between 1ms and 1d"),

@@ -63,7 +63,9 @@ class ConventionsTest {
   private static Stream<CommandSpec> withDescendants(CommandLine command) {
     return Stream.concat(
         Stream.of(command.getCommandSpec()),
-        command.getSubcommands().values().stream().flatMap(ConventionsTest::withDescendants));
+        command.getSubcommands().values().stream()
+            .distinct()
+            .flatMap(ConventionsTest::withDescendants));
   }
 
   /** Checks a rule for the visible options that a filter selects. There must be some. */

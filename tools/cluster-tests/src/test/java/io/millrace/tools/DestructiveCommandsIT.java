@@ -37,6 +37,7 @@ class DestructiveCommandsIT {
   private static ClusterFixture cluster;
   private static Admin admin;
   private static Path credentials;
+  private static int plans;
 
   private static TopicPartition orders(int partition) {
     return new TopicPartition("orders", partition);
@@ -110,9 +111,9 @@ class DestructiveCommandsIT {
     "topic delete orders --force, orders|records|30|-",
     "topic delete --prefix ord, mailer|unfinished records of the queue|30|needs --force",
     "topic delete-records orders/1 --before 4, orders/1|records|10|6",
-    "topic alter orders --retention-time 1d, orders|records|30|about 18",
+    "topic alter orders --retention-time 1d, orders|records|30|30",
     "topic alter orders --retention-bytes 1m, retention-bytes|0 (unlimited)|1m",
-    "topic alter orders --cleanup-policy compact, records|30|the latest of each key",
+    "topic alter orders --cleanup-policy compact, records of each key|all|the latest",
     "topic alter prices --reset cleanup-policy, retention-time|-|1h",
     "topic expire-producers orders --idle 0, remembered|forgotten",
     "group reset billing --topic orders --to-latest, billing|orders|0|7|10|3|0",
@@ -154,6 +155,64 @@ class DestructiveCommandsIT {
     Finished finished = run(line + " --dry-run");
     assertThat(finished.exitCode()).isNotZero();
     assertThat(finished.err()).contains(error);
+  }
+
+  /**
+   * Applies a plan to a topic, a group, a queue and a user that are all named {@code @}. The last
+   * two columns are a command that shows the result, and what it must print.
+   */
+  @ParameterizedTest
+  @CsvSource(
+      delimiter = ';',
+      value = {
+        "topic alter @ --retention-bytes 1m; @|records|30|9; consume @ --format %o --delimiter ,; ^21,(\\d+,){8}$",
+        "topic alter @ --retention-bytes 1m; returns now|-|0 B; topic sizes @; \\|3\\d{6}\\|21\\|30\\|",
+        "topic alter @ --max-partition-bytes 1m; reject writes|-|1; topic sizes @; \\|3\\d{6}\\|0\\|30\\|",
+        "topic alter @ --retention-time 1h; @|records|30|30; topic sizes @; \\|0\\|30\\|",
+        "topic delete-records @/0 --before 4; records|30|26; topic sizes @; \\|4\\|30\\|",
+        "topic delete @ --force; @|records|30|-; topic describe @; UNKNOWN_TOPIC|does not exist",
+        "group reset @ --topic @ --to-latest; @|@|0|7|30|23|0; group describe @; @\\|0\\|30\\|",
+        "group delete @; offset in @/0|7|-; group describe @; does not exist",
+        "group delete @ --topic @; offset in @/0|7|-; group list; @\\|empty\\|0\\|0\\|0\\|",
+        "queue alter @q --max-attempts 2; |7|2; queue describe @q; maxAttempts\\|2",
+        "queue purge @q; queue|30|0; queue describe @q; ready\\|0",
+        "queue delete @q --force; queue|30|-; queue describe @q; UNKNOWN_QUEUE",
+        "dlq purge @.@q.dlq -n 2; open dead letters|3|1; dlq redrive @.@q.dlq --dry-run; wouldRedrive\\|1",
+        "dlq redrive @.@q.dlq --no-wait; to @|3; topic sizes @; \\|0\\|33\\|",
+        "user delete @; @|read topic @|granted|-; user delete @; no user @",
+        "acl revoke @ read --topic @; granted|-; acl revoke @ read --topic @ --dry-run; no such ACL"
+      })
+  void planComesTrueForOlderData(String line, String row, String probe, String result) {
+    String name = "plan" + ++plans;
+    succeed("topic create " + name);
+    try (var producer = cluster.client().producer()) {
+      for (int i = 0; i < 33; i++) {
+        String topic = i < 30 ? name : name + "." + name + "q.dlq";
+        if (i == 30) {
+          succeed("queue create " + name + "q --topic " + name);
+        }
+        // The timestamps are older than any limit, but retention goes by the time of the append.
+        producer.send(ProducerRecord.of(topic, new byte[100_000]).withTimestamp(1)).join();
+      }
+    }
+    admin.markProcessed(name, new TopicPartition(name, 0), 7, List.of()).join();
+    if (line.startsWith("topic alter")) {
+      succeed("queue delete " + name + "q --force"); // It would keep its records.
+    } else if (line.matches("(user|acl) .*")) {
+      cluster.addUser(name, Acl.topic(name, Acl.Operation.READ, name));
+    }
+
+    String plan = succeed(line.replace("@", name) + " --dry-run").out();
+    succeed(line.replace("@", name));
+
+    assertThat(plan.replace('\t', '|')).contains(row.replace("@", name) + "\n");
+    await()
+        .untilAsserted(
+            () -> {
+              Finished shown = run(probe.replace("@", name));
+              assertThat((shown.exitCode() == 0 ? shown.out() : shown.err()).replace('\t', '|'))
+                  .containsPattern(result.replace("@", name));
+            });
   }
 
   @Test

@@ -23,6 +23,8 @@ import io.millrace.client.producer.ProducerRecord;
 import io.millrace.client.queue.QueueConsumerConfig;
 import io.millrace.common.TopicPartition;
 import io.millrace.inspect.DeadLetterTopics;
+import io.millrace.inspect.DeadLetters;
+import io.millrace.inspect.Redrive;
 import io.millrace.tools.cli.ExitCodes;
 import java.io.IOException;
 import java.time.Duration;
@@ -101,8 +103,8 @@ class DlqIT {
         .extracting(o -> o.get("wouldRedrive").getAsInt(), o -> o.get("to orders").getAsInt())
         .containsExactly(60, 60);
 
-    assertThat(cluster.succeed("dlq", "redrive", dlq, "--key", "k5", "--count", "1").out())
-        .contains("the records are waiting in orders: group g has no members");
+    assertThat(cluster.fail("dlq", "redrive", dlq, "--key=k5", "--count=1", "--request-timeout=5s"))
+        .contains("group g has yet to finish 1 record", "group why g");
     assertThat(cluster.succeed("group", "why", "g").out())
         .contains("59 dead letters in orders.g.dlq");
     assertThat(cluster.succeed("group", "list", "--output", "plain").out())
@@ -117,7 +119,7 @@ class DlqIT {
     JsonObject one = json("dlq", "redrive", dlq, "--key", "k3", "--rate", "0", "--output", "json");
     assertThat(one.get("redriven").getAsInt()).isEqualTo(9);
     assertThat(one.get("open").getAsInt()).isEqualTo(50);
-    assertThat(one.getAsJsonArray("groupsWithoutMembers")).isEmpty();
+    assertThat(one.get("processed").getAsInt()).isEqualTo(9);
     long start = System.nanoTime();
     JsonObject rest = json("dlq", "redrive", dlq, "--rate", "20", "--output", "json");
     double seconds = (System.nanoTime() - start) / 1e9;
@@ -248,7 +250,17 @@ class DlqIT {
     assertThat(cluster.fail("dlq", "redrive", "many.g.dlq", "--key", "b"))
         .contains("more than 1000 separate ranges", "redrive or purge the oldest ones first");
     assertThat(
-            json("dlq", "redrive", "many.g.dlq", "--key", "a", "--count", "1", "--output", "json"))
+            json(
+                "dlq",
+                "redrive",
+                "many.g.dlq",
+                "--key",
+                "a",
+                "--count",
+                "1",
+                "--no-wait",
+                "--output",
+                "json"))
         .satisfies(o -> assertThat(o.get("redriven").getAsInt()).isEqualTo(1));
     TopicPartition target = new TopicPartition("many", 0);
     assertThat(client.admin().listOffsets(List.of(target), OffsetSpec.latest()).join().get(target))
@@ -300,7 +312,8 @@ class DlqIT {
                           .get(partition)
                           .offset()
                       == expected);
-      cluster.succeed("dlq", "redrive", letters);
+      assertThat(cluster.run("dlq", "redrive", letters).exitCode())
+          .isEqualTo(trip == 1 ? ExitCodes.FAILED : ExitCodes.OK);
     }
     await().until(() -> intact.size() == 3);
     close.run();
@@ -323,7 +336,7 @@ class DlqIT {
                 .withHeaders(headers.addTo(List.of())));
       }
     }
-    assertThat(cluster.fail("dlq", "redrive", "tiny.g.dlq"))
+    assertThat(cluster.fail("dlq", "redrive", "tiny.g.dlq", "--no-wait"))
         .contains("tiny.g.dlq/0/0", "exceeds the topic's limit", "1 dead letter could not");
     assertThat(cluster.succeed("consume", "tiny", "--format", "%o").out()).isEqualTo("0\n1\n");
   }
@@ -354,25 +367,88 @@ class DlqIT {
               throw new PermanentFailureException("still poison");
             });
     await().until(() -> failing.assignment().size() == 3);
-    TestTerminal.Finished result =
-        cluster.run(
-            "dlq",
-            "redrive",
-            "payments.g.dlq",
-            "--rate",
-            "50",
-            "--stop-at",
-            "20",
-            "--output",
-            "json");
+    TestTerminal.Finished result = cluster.run("dlq", "redrive", "payments.g.dlq", "--output=json");
     assertThat(result.exitCode()).isEqualTo(ExitCodes.FAILED);
-    assertThat(result.out()).contains("\"stopped\": true");
+    assertThat(result.out())
+        .contains("\"stopped\": true", "\"redriven\": 5,", "\"failedAgain\": 5,");
+    assertThat(result.err()).contains("5 records failed again", "still poison");
     failing.close();
     assertThat(json("dlq", "purge", "payments.g.dlq", "--key", "k1", "--output", "json"))
         .satisfies(o -> assertThat(o.get("purged").getAsInt()).isPositive());
     assertThat(json("dlq", "purge", "payments.g.dlq", "--output", "json").get("open").getAsInt())
         .isZero();
     assertThat(cluster.succeed("topic", "delete", "payments").err()).contains("payments.g.dlq");
+  }
+
+  @Test
+  void redriveContinuesPastAFewBadRecordsAndReportsThem() {
+    send("mixed", 60, 20);
+    kill("mixed", 60);
+    RecordHandler<byte[], byte[]> handler =
+        record -> {
+          if (new String(record.key(), UTF_8).equals("k3")) {
+            throw new PermanentFailureException("still poison");
+          }
+        };
+    Subscription working = consumer("mixed", handler);
+
+    TestTerminal.Finished result = cluster.run("dlq", "redrive", "mixed.g.dlq", "--output=json");
+
+    working.close();
+    assertThat(result.exitCode()).isEqualTo(ExitCodes.FAILED);
+    assertThat(result.out()).contains("\"processed\": 57,", "\"failedAgain\": 3,", "\"open\": 3");
+  }
+
+  @Test
+  void recordReturnsToItsPartitionUnlessTheTopicHasGrown() {
+    cluster.succeed("topic", "create", "placed", "-p", "2");
+    int hashed =
+        json("topic", "route", "placed", "-k", "k", "--output=json").get("partition").getAsInt();
+    String other = String.valueOf(1 - hashed);
+    cluster.succeedWith("a\nb\n", "produce", "placed", "-k", "k", "-p", other);
+    kill("placed", 2);
+
+    cluster.succeed("dlq", "redrive", "placed.g.dlq", "-n", "1", "--no-wait");
+    assertThat(cluster.succeed("consume", "placed", "-p", other, "-o", "start").out())
+        .isEqualTo("a\nb\na\n");
+
+    cluster.succeed("topic", "alter", "placed", "-p", "4");
+    cluster.succeed("dlq", "redrive", "placed.g.dlq", "--no-wait");
+    String now =
+        json("topic", "route", "placed", "-k", "k", "--output=json").get("partition").getAsString();
+    assertThat(cluster.succeed("consume", "placed", "-p", now).out()).isEqualTo("b\n");
+  }
+
+  @Test
+  void expiredCopiesDoNotCountAsProcessed() {
+    cluster.succeed("topic", "create", "brief");
+    cluster.succeed("queue", "create", "short", "-t", "brief", "--ttl", "1s");
+    cluster.succeedWith("job\n".repeat(20), "produce", "brief.short.dlq");
+
+    assertThat(cluster.fail("dlq", "redrive", "brief.short.dlq"))
+        .contains("stopped after 5 records", "up to 5 records expired");
+  }
+
+  @Test
+  void secondRedriveIsRefusedUntilTheFirstHasEnded() throws InterruptedException {
+    send("twice", 3, 3);
+    kill("twice", 3);
+    var first = new Redrive(client, new DeadLetters(client, "twice.g.dlq", LONG), false, LONG);
+
+    first.run(
+        new DeadLetters.Selection(null, 1),
+        (sent, processed) -> {
+          assertThat(cluster.fail("dlq", "redrive", "twice.g.dlq", "--no-wait"))
+              .contains("another redrive");
+          assertThat(cluster.fail("dlq", "purge", "twice.g.dlq")).contains("another redrive");
+          return true;
+        });
+
+    assertThat(
+            json("dlq", "redrive", "twice.g.dlq", "--no-wait", "--output=json")
+                .get("redriven")
+                .getAsInt())
+        .isEqualTo(2);
   }
 
   @Test

@@ -123,8 +123,8 @@ class QueueCommandIT {
     assertThat(run("dlq show mail.sender.dlq")).contains("mail/0/0", "hello", "--fail-rate");
     assertThat(run("where mail/0/0 --queue sender")).contains("dead letter", "mail.sender.dlq/0/0");
 
-    assertThat(run("dlq redrive mail.sender.dlq")).doesNotContain("has no members");
-    assertThat(run("consume mail --queue sender --count 1")).isEqualTo("hello\n");
+    run("dlq redrive mail.sender.dlq --no-wait");
+    assertThat(run("consume mail --queue sender --until-end")).isEqualTo("hello\n");
     awaitField("archive", "filtered", 1);
     assertThat(run("where mail/0/1 --queue archive"))
         .contains("finished")

@@ -14,6 +14,7 @@ import io.millrace.broker.cluster.metadata.state.ConsumerGroupEntry;
 import io.millrace.broker.cluster.metadata.state.MetadataState;
 import io.millrace.broker.cluster.metadata.state.PartitionKey;
 import io.millrace.broker.cluster.metadata.state.TopicEntry;
+import io.millrace.broker.cluster.metadata.state.TopicSettingsRules;
 import io.millrace.broker.cluster.metadata.state.UsedPartitions;
 import io.millrace.broker.common.EventLog;
 import io.millrace.broker.common.FatalErrorHandler;
@@ -44,6 +45,7 @@ import java.util.OptionalLong;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.Function;
 import java.util.stream.Collectors;
+import java.util.stream.IntStream;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -91,6 +93,11 @@ public record GroupAdministration(
   /** Deletes a group and its offsets. A group that does not exist counts as deleted. */
   public CompletableFuture<GroupDeleteResponse> delete(GroupDeleteRequest request) {
     local.checkName(request.getGroup());
+    if (!request.getTopic().isEmpty()) {
+      return runtime
+          .submit(() -> deleteTopicOffsets(request))
+          .thenApply(deleted -> GroupDeleteResponse.newBuilder().setPartitions(deleted).build());
+    }
     return runtime
         .submit(() -> findOffsets(request.getGroup(), readPolicy(request.getContext())))
         .thenCompose(found -> delete(checkIdle(request, found.values()), found));
@@ -109,6 +116,70 @@ public record GroupAdministration(
             : OptionalLong.empty();
     var fence = new AdminRequest(request.getGroup(), true, request.getForce(), idleEpoch);
     return whileFrozen(fence, epoch -> erase(request, found, epoch)).thenApply(done -> response);
+  }
+
+  private CompletableFuture<Integer> deleteTopicOffsets(GroupDeleteRequest request) {
+    TopicEntry topic = state().topic(request.getTopic());
+    if (topic == null) {
+      throw RejectedException.unknownTopic(request.getTopic());
+    }
+    var partitions = firstPartitions(topic, topic.partitions().size());
+    return deleteOffsets(request.getGroup(), topic, partitions, readPolicy(request.getContext()));
+  }
+
+  /**
+   * Deletes a group's offsets in some partitions of a topic to which no member subscribes, and
+   * returns their number. The group keeps running, so it is not frozen. The offsets are read before
+   * the subscriptions instead: a member that joins later has a higher epoch, and fences the
+   * erasure.
+   */
+  public CompletableFuture<Integer> deleteOffsets(
+      String name, TopicEntry topic, Collection<PartitionKey> partitions, Policy policy) {
+    return requireAll(
+            local.offsetCalls().read(name, partitions, policy), OffsetFetchResult::getError)
+        .thenCompose(
+            found ->
+                local
+                    .coordinator()
+                    .isSubscribed(name, topic.name())
+                    .thenCompose(
+                        subscribed -> {
+                          if (subscribed) {
+                            throw new RejectedException(
+                                ErrorCode.GROUP_ACTIVE,
+                                "A member of group %s reads topic %s; stop it or change its subscription",
+                                name,
+                                topic.name());
+                          }
+                          return eraseUnsubscribed(name, topic, found);
+                        }));
+  }
+
+  private CompletableFuture<Integer> eraseUnsubscribed(
+      String name, TopicEntry topic, Map<PartitionKey, OffsetFetchResult> found) {
+    var stored = new HashMap<>(found);
+    stored.values().removeIf(each -> !hasState(each));
+    if (stored.isEmpty() && !usedBy(name).topics().contains(topic.id())) {
+      return completedFuture(0);
+    }
+    // An unlisted partition of a used topic counts as lag. So a topic that is dropped as a whole
+    // lists every partition that it can ever have.
+    var listed =
+        found.size() == topic.partitions().size()
+            ? firstPartitions(topic, TopicSettingsRules.MAX_PARTITIONS)
+            : List.copyOf(found.keySet());
+    var erase = GroupEraseRequest.newBuilder().setGroup(name);
+    // Registering also has Kafka's coordinator forget the offsets that it remembers.
+    return local
+        .coordinator()
+        .register(name, scope.user(), listed)
+        .thenCompose(registered -> eraseAbove(1, erase, stored.keySet(), found))
+        .thenCompose(erased -> local.coordinator().register(name, scope.user(), listed))
+        .thenApply(registered -> stored.size());
+  }
+
+  private static List<PartitionKey> firstPartitions(TopicEntry topic, int count) {
+    return IntStream.range(0, count).mapToObj(each -> new PartitionKey(topic.id(), each)).toList();
   }
 
   /**
@@ -181,13 +252,26 @@ public record GroupAdministration(
         state().partitionKeys().stream()
             .filter(each -> found.containsKey(each) || mayBeClaimed(entry, each))
             .toList();
-    // A client can invent a claim epoch above any that the coordinator hands out.
-    Map<Long, List<PartitionKey>> byFence =
-        partitions.stream().collect(Collectors.groupingBy(each -> fenceAt(found.get(each), epoch)));
     var erase =
         GroupEraseRequest.newBuilder()
             .setGroup(name)
             .setUnlessCommittedAfterMillis(request.getExpiry().getCutoffMillis());
+    return eraseAbove(epoch, erase, partitions, found)
+        .thenCompose(
+            done -> local.coordinator().remove(name, epoch, request.getExpiry().getIdleMillis()));
+  }
+
+  /**
+   * Erases with the given fence epoch, or with the one found in a partition if that is higher. A
+   * client can invent a claim epoch above any that the coordinator hands out.
+   */
+  private CompletableFuture<?> eraseAbove(
+      long epoch,
+      GroupEraseRequest.Builder erase,
+      Collection<PartitionKey> partitions,
+      Map<PartitionKey, OffsetFetchResult> found) {
+    Map<Long, List<PartitionKey>> byFence =
+        partitions.stream().collect(Collectors.groupingBy(each -> fenceAt(found.get(each), epoch)));
     Map<PartitionKey, CompletableFuture<GroupEraseResult>> erased = new HashMap<>();
     byFence.forEach(
         (fence, some) ->
@@ -195,9 +279,7 @@ public record GroupAdministration(
                 local
                     .offsetCalls()
                     .erase(erase.setFenceEpoch(fence).build(), some, Policy.IDEMPOTENT)));
-    return requireAll(erased, GroupEraseResult::getError)
-        .thenCompose(
-            done -> local.coordinator().remove(name, epoch, request.getExpiry().getIdleMillis()));
+    return requireAll(erased, GroupEraseResult::getError);
   }
 
   /**

@@ -4,20 +4,26 @@ import com.alipay.sofa.jraft.core.State;
 import io.micrometer.core.instrument.Meter;
 import io.micrometer.core.instrument.MeterRegistry;
 import io.millrace.broker.cluster.metadata.MetadataRaftGroup;
+import io.millrace.broker.cluster.metadata.state.TopicEntry;
+import io.millrace.broker.common.RejectedException;
 import io.millrace.broker.credentials.CertificateExpiry;
 import io.millrace.broker.io.DiskSpace;
 import io.millrace.broker.log.FsyncPolicy;
 import io.millrace.broker.log.LogConfig;
+import io.millrace.broker.log.LogPrefix;
+import io.millrace.broker.log.LogPrefix.SegmentStats;
 import io.millrace.broker.log.PartitionLog;
 import io.millrace.broker.log.SegmentSummary;
 import io.millrace.broker.log.segment.EpochTable;
 import io.millrace.broker.partition.Partition;
+import io.millrace.broker.partition.RetentionPolicy;
 import io.millrace.broker.peer.UplinkMonitor;
 import io.millrace.broker.raft.message.StoredHealth;
 import io.millrace.broker.replica.Replica;
 import io.millrace.broker.replica.lifecycle.LocalPartitions;
 import io.millrace.broker.replica.lifecycle.ReplicaManager;
 import io.millrace.broker.time.ClusterClock;
+import io.millrace.common.ErrorCode;
 import io.millrace.protocol.message.BrokerStatusRequest;
 import io.millrace.protocol.message.DiskLevel;
 import io.millrace.protocol.message.DiskStatus;
@@ -27,7 +33,10 @@ import io.millrace.protocol.message.ReachedLimit;
 import io.millrace.protocol.message.ReplicaHealth;
 import io.millrace.protocol.message.ReplicaRole;
 import io.millrace.protocol.message.ReplicaStatus;
+import io.millrace.protocol.message.RetentionPlan;
 import io.millrace.protocol.message.SegmentStatus;
+import io.millrace.protocol.message.TopicSettings;
+import java.io.IOException;
 import java.time.Instant;
 import java.util.ArrayList;
 import java.util.Comparator;
@@ -133,9 +142,39 @@ public record StatusReport(
             .setLogStartOffset(partition.logStartOffset())
             .setHighWatermark(partition.highWatermark())
             .setReadableEnd(partition.readableEnd());
+        if (request.hasPlannedSettings() && request.getSegmentsOf().equals(topic)) {
+          status.setRetentionPlan(planRetention(partition, request.getPlannedSettings()));
+        }
       }
     }
     return status.build();
+  }
+
+  private RetentionPlan planRetention(Partition partition, TopicSettings settings) {
+    TopicEntry topic = metadataGroup.state().topic(partition.id().topicId());
+    var policy =
+        new RetentionPolicy(
+            settings.getRetentionMillis(),
+            settings.getRetentionBytes(),
+            topic == null ? 0 : topic.restoredMillis());
+    LogPrefix log = partition.log().prefix();
+    try {
+      long start = partition.maintenance().logStartUnder(policy);
+      long readable = log.bytesFrom(start);
+      long freed =
+          log.segments().stream()
+              .filter(segment -> segment.endOffset() <= start)
+              .mapToLong(SegmentStats::bytes)
+              .sum();
+      return RetentionPlan.newBuilder()
+          .setLogStartOffset(start)
+          .setFreedBytes(freed)
+          .setLaterBytes(Math.max(0, log.recordBytes() - readable - freed))
+          .setReadableBytes(readable)
+          .build();
+    } catch (IOException e) {
+      throw new RejectedException(ErrorCode.STORAGE_ERROR, "Cannot read %s: %s", partition.id(), e);
+    }
   }
 
   private static void addTerms(EpochTable terms, ReplicaStatus.Builder status) {

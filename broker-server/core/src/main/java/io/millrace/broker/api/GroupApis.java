@@ -8,6 +8,7 @@ import io.millrace.broker.cluster.LeaderDirectory;
 import io.millrace.broker.cluster.MetadataService;
 import io.millrace.broker.cluster.metadata.state.ConsumerGroupEntry;
 import io.millrace.broker.cluster.metadata.state.MetadataPart;
+import io.millrace.broker.cluster.metadata.state.MetadataState;
 import io.millrace.broker.cluster.metadata.state.PartitionKey;
 import io.millrace.broker.cluster.metadata.state.TopicEntry;
 import io.millrace.broker.cluster.metadata.state.UsedPartitions;
@@ -54,6 +55,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.OptionalLong;
+import java.util.Set;
 import java.util.TreeMap;
 import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
@@ -139,7 +141,10 @@ public record GroupApis(
       }
     }
     for (Partition partition : ledPartitions()) {
-      for (String name : partition.groups().names()) {
+      Set<String> names =
+          metadata.state().groupsStartingIn(partition.id().topicId(), partition.id().partition());
+      names.addAll(partition.groups().names());
+      for (String name : names) {
         var empty = GroupListing.newBuilder().setGroup(name).setRetentionLeftMillis(NEVER);
         addLag(groups.computeIfAbsent(name, absent -> empty), readOffsets(name, partition, 0));
       }
@@ -155,8 +160,8 @@ public record GroupApis(
         && (!group.hasIdleMillis() || offsets.getIdleMillis() < group.getIdleMillis())) {
       group.setIdleMillis(offsets.getIdleMillis());
     }
-    if (offsets.getCommitted()) {
-      group.setPartitions(group.getPartitions() + 1);
+    if (offsets.getCommitted() || offsets.getStartsAtBeginning()) {
+      group.setPartitions(group.getPartitions() + (offsets.getCommitted() ? 1 : 0));
       group.setLagRecords(group.getLagRecords() + offsets.getLagRecords());
       group.setLagMillis(Math.max(group.getLagMillis(), offsets.getLagMillis()));
       long left = offsets.getRetentionLeftMillis();
@@ -407,11 +412,20 @@ public record GroupApis(
     TopicEntry topic = metadata.state().topic(partition.id().topicId());
     long retentionMillis = topic == null ? 0 : topic.settings().getRetentionMillis();
     var result =
-        PartitionMessages.readOffsets(partition, group, retentionMillis, processedFrom).toBuilder();
+        PartitionMessages.readOffsets(
+            partition, group, willStart(group, partition), retentionMillis, processedFrom)
+            .toBuilder();
     long commitMillis =
         result.getStaged() ? clock.clusterMillis() : result.getCommitLogTimeMillis();
     idleMillis(group, commitMillis).ifPresent(result::setIdleMillis);
     return result.build();
+  }
+
+  private boolean willStart(String group, Partition partition) {
+    MetadataState state = metadata.state();
+    ConsumerGroupEntry entry = state.groups().get(group);
+    TopicEntry topic = state.topic(partition.id().topicId());
+    return entry != null && topic != null && entry.willStartIn(topic, partition.id().partition());
   }
 
   /** Returns the time since the group's last member or this commit, if either time is known. */
@@ -439,8 +453,8 @@ public record GroupApis(
 
   /**
    * Returns the requested partitions. An empty request selects the partitions led here that know
-   * the group. It also selects local partitions without a leader, so that they report an error
-   * instead of being silently skipped.
+   * the group, or that it has yet to start. It also selects local partitions without a leader, so
+   * that they report an error instead of being silently skipped.
    */
   private List<OffsetFetchPartition> select(String group, List<OffsetFetchPartition> requested) {
     if (!requested.isEmpty()) {
@@ -454,7 +468,7 @@ public record GroupApis(
       selected.add(toWire(key.topicId(), key.partition()));
     }
     for (Partition partition : ledPartitions()) {
-      if (partition.groups().knows(group)) {
+      if (partition.groups().knows(group) || willStart(group, partition)) {
         selected.add(toWire(partition.id().topicId(), partition.id().partition()));
       }
     }

@@ -196,10 +196,14 @@ public final class PartitionMessages {
    * of processed ranges starts at the offset {@code processedFrom}.
    */
   public static OffsetFetchResult readOffsets(
-      Partition partition, String group, long retentionMillis, long processedFrom) {
+      Partition partition,
+      String group,
+      boolean willStart,
+      long retentionMillis,
+      long processedFrom) {
     // Read this first. If a transaction commits in between, the offset is then the new one.
     boolean staged = partition.transactions().hasStagedOffsets(group);
-    GroupOffsetManager.Progress progress = partition.groups().read(group);
+    GroupOffsetManager.Progress progress = partition.groups().read(group, willStart);
     OffsetFetchResult.Builder result =
         OffsetFetchResult.newBuilder()
             .setTopicId(partition.id().topicIdBytes())
@@ -217,6 +221,11 @@ public final class PartitionMessages {
         .setSentEnd(progress.fetchedUpTo())
         .setBlocker(describeBlocker(partition, group, progress))
         .setStaged(staged)
+        .setStartsAtBeginning(willStart && offsets.processed() == null)
+        .setGrownAtOffset(partition.barrierGates().barriers().newestOffset())
+        .setLagRecords(progress.lagRecords())
+        .setLagMillis(progress.lagMillis())
+        .setRetentionLeftMillis(progress.retentionLeftMillis(retentionMillis))
         .setLogStartOffset(progress.logStartOffset())
         .setHighWatermark(progress.highWatermark());
     ProcessedOffsets processed = offsets.processed();
@@ -229,11 +238,10 @@ public final class PartitionMessages {
           .setMetadata(offsets.metadata())
           .setLeaderEpoch(offsets.leaderEpoch())
           .setCommitLogTimeMillis(offsets.commitTimeMillis())
-          .setLagRecords(progress.lagRecords())
-          .setLagMillis(progress.lagMillis())
           .setRecordsLost(
-              processed.offset() < 0 ? 0 : processed.countUnprocessed(0, progress.logStartOffset()))
-          .setRetentionLeftMillis(progress.retentionLeftMillis(retentionMillis));
+              processed.offset() < 0
+                  ? 0
+                  : processed.countUnprocessed(0, progress.logStartOffset()));
     }
     return result.build();
   }

@@ -26,6 +26,8 @@ import io.millrace.protocol.message.MetadataRequest;
 import io.millrace.protocol.message.MetadataResponse;
 import io.millrace.protocol.message.RequestContext;
 import io.millrace.protocol.message.ResponseContext;
+import io.millrace.protocol.message.TopicChanges;
+import io.millrace.protocol.message.TopicSettings;
 import java.util.List;
 import java.util.Map;
 import java.util.UUID;
@@ -54,6 +56,8 @@ public final class ClusterMetadata implements MetadataService {
   private final CommandSubmitter submitter;
   private final Map<CompletableFuture<Boolean>, BooleanSupplier> waiters =
       new ConcurrentHashMap<>();
+  private volatile Supplier<TopicSettings> topicDefaults = TopicSettings::getDefaultInstance;
+
   private volatile KeyCheck keyCheck =
       (topic, changes, binding) ->
           CompletableFuture.completedFuture(
@@ -101,7 +105,10 @@ public final class ClusterMetadata implements MetadataService {
 
   @Override
   public MetadataResponse describe(MetadataRequest request) {
-    return describer.describe(request);
+    MetadataResponse response = describer.describe(request);
+    return request.getTopicsCount() > 0 || request.getBrokersOnly()
+        ? response
+        : response.toBuilder().setTopicDefaults(topicDefaults.get()).build();
   }
 
   @Override
@@ -128,9 +135,11 @@ public final class ClusterMetadata implements MetadataService {
   public CompletableFuture<CreateTopicResponse> createTopic(
       CreateTopicRequest request, List<PartitionAssignment> assignments, int electionMillis) {
     String name = request.getName();
+    TopicSettings settings =
+        TopicSettingsRules.withDefaults(request.getSettings(), topicDefaults.get());
     try {
       TopicSettingsRules.checkName(name);
-      TopicSettingsRules.checkSettings(request.getSettings());
+      TopicSettingsRules.checkSettings(settings);
     } catch (RejectedException e) {
       return CompletableFuture.completedFuture(
           CreateTopicResponse.newBuilder().setContext(context(e.code(), e.text())).build());
@@ -138,7 +147,7 @@ public final class ClusterMetadata implements MetadataService {
     long deadline = deadline(request.getContext());
     long electionEnd = Math.min(deadline, scheduler.nowMillis() + electionMillis);
     UUID id = topicIds.get();
-    var command = MetadataCommands.createTopic(name, id, request.getSettings()).toBuilder();
+    var command = MetadataCommands.createTopic(name, id, settings).toBuilder();
     command.getCreateTopicBuilder().addAllAssignments(assignments);
     return submitAndApply(command.build(), deadline)
         .thenCompose(result -> resolveUnknownCreate(id, result, deadline))
@@ -206,8 +215,13 @@ public final class ClusterMetadata implements MetadataService {
   public CompletableFuture<AlterTopicResponse> alterTopic(
       AlterTopicRequest request, List<PartitionAssignment> added) {
     String name = request.getName();
-    var command =
-        MetadataCommands.alterTopic(name, request.getTopicId(), request.getChanges()).toBuilder();
+    TopicEntry topic = state().topic(name);
+    TopicChanges changes =
+        topic == null
+            ? request.getChanges()
+            : TopicSettingsRules.withDefaults(
+                topic.overrides(), request.getChanges(), topicDefaults.get());
+    var command = MetadataCommands.alterTopic(name, request.getTopicId(), changes).toBuilder();
     command.getAlterTopicBuilder().addAllAdded(added);
     long deadline = deadline(request.getContext());
     int partitions = request.getChanges().getPartitions();
@@ -215,6 +229,11 @@ public final class ClusterMetadata implements MetadataService {
         .thenCompose(result -> retryWithKeyCheck(command, result, deadline))
         .thenCompose(result -> awaitPartitions(name, partitions, result, deadline))
         .thenApply(result -> alterResponse(name, partitions, result));
+  }
+
+  /** Sets the source of the cluster's defaults for topics, which a module may keep. */
+  public void setTopicDefaults(Supplier<TopicSettings> defaults) {
+    topicDefaults = defaults;
   }
 
   /** Sets the check, which needs the partitions and so is created after this service. */

@@ -22,6 +22,7 @@ import io.millrace.protocol.message.ReplicaMembership;
 import io.millrace.protocol.message.ResponseContext;
 import io.millrace.protocol.message.TopicInfo;
 import java.util.LinkedHashSet;
+import java.util.Objects;
 
 /** Serves metadata requests from the local state. Thread-safe. */
 record MetadataDescriber(
@@ -105,6 +106,7 @@ record MetadataDescriber(
         .setMetadataVoter(voter)
         .setRack(broker.rack())
         .setVersion(broker.version())
+        .setKafkaAddress(Objects.toString(broker.kafkaAddress(), ""))
         .build();
   }
 

@@ -182,6 +182,19 @@ public final class GroupService implements CoordinatorRuntime.Coordinator {
         });
   }
 
+  /** Returns whether a member of the group, of any protocol, subscribes to a topic. */
+  public CompletableFuture<Boolean> isSubscribed(String name, String topic) {
+    return runtime.submit(
+        () -> {
+          ConsumerGroupEntry entry = metadata.state().groups().get(name);
+          var others =
+              external.describe(name).stream().flatMap(group -> group.getTopicsList().stream());
+          return completedFuture(
+              (entry != null && !entry.members().isEmpty() && entry.covers(topic))
+                  || others.anyMatch(each -> each.getTopic().equals(topic)));
+        });
+  }
+
   /** Like {@link #register}, for the caller that has fenced the group. */
   public CompletableFuture<Void> registerWhileFrozen(
       String name, String user, Collection<PartitionKey> partitions) {

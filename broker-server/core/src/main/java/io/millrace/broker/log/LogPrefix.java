@@ -7,6 +7,7 @@ import io.millrace.broker.log.segment.CorruptIndexException;
 import io.millrace.broker.log.segment.EpochTable;
 import io.millrace.broker.log.segment.IndexEntry;
 import io.millrace.broker.log.segment.LogSegment;
+import io.millrace.broker.log.segment.SegmentIndex;
 import io.millrace.broker.log.segment.SegmentName;
 import io.millrace.protocol.message.CompactedInfo;
 import java.io.IOException;
@@ -21,7 +22,7 @@ import java.util.concurrent.atomic.AtomicLong;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Removes whole segments from the start of a log, for retention.
+ * Measures the start of a log and removes whole segments from it, for retention.
  *
  * <p>Removal has two steps. {@link #drop} takes segments out of the log, and {@link #deleteOldest}
  * deletes their files after a delay. In between, {@link #readDropped} serves replicators that read
@@ -42,12 +43,19 @@ public final class LogPrefix {
   public record SegmentStats(
       long baseOffset, long endOffset, long bytes, long lastLogTime, boolean active) {}
 
+  /** The index entry at or before a record. */
+  private record Position(long offset, LogSegment segment, IndexEntry entry) {}
+
   private record Dropped(LogSegment segment, long sinceNanos) {}
 
   private final LogState state;
   private final LogSyncer syncer;
   private final LogAppender appender;
   private final LogReader reader;
+  private final IndexRepair indexes;
+
+  /** The partition's first readable record, which may lie inside a segment. */
+  private volatile @Nullable Position start;
 
   /** Segments awaiting deletion, oldest first. */
   @GuardedBy("state.deleteLock")
@@ -58,11 +66,17 @@ public final class LogPrefix {
 
   private final AtomicLong droppedBytes = new AtomicLong();
 
-  LogPrefix(LogState state, LogSyncer syncer, LogAppender appender, LogReader reader) {
+  LogPrefix(
+      LogState state,
+      LogSyncer syncer,
+      LogAppender appender,
+      LogReader reader,
+      IndexRepair indexes) {
     this.state = state;
     this.syncer = syncer;
     this.appender = appender;
     this.reader = reader;
+    this.indexes = indexes;
   }
 
   /**
@@ -101,6 +115,100 @@ public final class LogPrefix {
         + uncompacted(view, compacted.getEndOffset()).stream()
             .mapToLong(segment -> view.endOf(segment).recordBytes())
             .sum();
+  }
+
+  /** Sets the offset from which {@link #readableBytes} counts. */
+  public void setStart(long offset) throws IOException {
+    start = positionOf(offset);
+  }
+
+  /** Like {@link #recordBytes}, without the deleted records that are still in the segments. */
+  public long readableBytes() {
+    return bytesFrom(start);
+  }
+
+  /** Returns the size of the record batches from an offset on, to within one index entry. */
+  public long bytesFrom(long offset) throws IOException {
+    return offset >= state.view.logEndOffset() ? 0 : bytesFrom(positionOf(offset));
+  }
+
+  private long bytesFrom(@Nullable Position first) {
+    if (first == null || first.offset < state.compacted.info().getEndOffset()) {
+      return recordBytes();
+    }
+    LogView view = state.view;
+    long bytes = 0;
+    for (LogSegment segment : view.fromOffset(first.offset)) {
+      bytes += view.endOf(segment).recordBytes();
+      bytes -= segment == first.segment ? first.entry.recordBytes() : 0;
+    }
+    return bytes;
+  }
+
+  /** Like {@link PartitionLog#logTimeAt}, but needs no I/O for the {@link #setStart start}. */
+  public long logTimeAt(long offset) throws IOException {
+    Position position = positionOf(offset);
+    if (position == null) {
+      return -1;
+    }
+    // A resynced log has no time before its first TIME batch.
+    long time = position.entry.logTime();
+    return time >= 0 ? time : state.view.endOf(position.segment).firstLogTime();
+  }
+
+  /**
+   * Returns the offset after the records that follow {@code offset} in its segment and were
+   * appended at or before a log time.
+   */
+  public long skipUntil(long offset, long logTime) throws IOException {
+    return lookUpFrom(
+        offset,
+        (view, first) -> {
+          SegmentIndex index = first.segment.index();
+          IndexEntry next = index.entry(index.floor(IndexEntry::logTime, logTime) + 1);
+          return (next == null ? view.endOf(first.segment) : next).offset();
+        });
+  }
+
+  /** Returns the offset after at most so many bytes of batches that follow one in its segment. */
+  public long skipBytes(long offset, long bytes) throws IOException {
+    return lookUpFrom(
+        offset,
+        (view, first) -> {
+          long end = first.entry.recordBytes() + bytes;
+          return LogReader.floor(first.segment, IndexEntry::recordBytes, end).offset();
+        });
+  }
+
+  private interface Lookup {
+    long find(LogView view, Position first) throws IOException;
+  }
+
+  private long lookUpFrom(long offset, Lookup lookup) throws IOException {
+    Position first = positionOf(offset);
+    Long found =
+        indexes.lookUp(
+            view ->
+                first != null && view.segments().contains(first.segment)
+                    ? lookup.find(view, first)
+                    : offset);
+    return found == null ? offset : Math.max(offset, found);
+  }
+
+  /** Returns null unless the record is in a segment that compaction has not replaced. */
+  private @Nullable Position positionOf(long offset) throws IOException {
+    Position known = start;
+    return indexes.lookUp(
+        view -> {
+          long first = Math.max(view.logStartOffset(), state.compacted.info().getEndOffset());
+          if (offset < first || offset >= view.logEndOffset()) {
+            return null;
+          }
+          LogSegment segment = view.fromOffset(offset).get(0);
+          return known != null && known.offset == offset && known.segment == segment
+              ? known
+              : new Position(offset, segment, LogReader.floor(segment, IndexEntry::offset, offset));
+        });
   }
 
   private static List<LogSegment> uncompacted(LogView view, long compactedEnd) {

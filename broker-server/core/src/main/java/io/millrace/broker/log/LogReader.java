@@ -98,7 +98,7 @@ final class LogReader {
     return new HeaderIterator(segment, floor(segment, field, key), view.endOf(segment).position());
   }
 
-  private static IndexEntry floor(LogSegment segment, ToLongFunction<IndexEntry> field, long key)
+  static IndexEntry floor(LogSegment segment, ToLongFunction<IndexEntry> field, long key)
       throws IOException {
     IndexEntry start = segment.index().entry(Math.max(0, segment.index().floor(field, key)));
     if (start == null) {

@@ -68,7 +68,7 @@ public final class PartitionLog implements ReadableLog, AutoCloseable {
     this.syncer = new LogSyncer(state, recovered.recoveryPoint(), hint);
     this.indexes = new IndexRepair(state, syncer);
     this.truncator = new LogTruncator(state, syncer, appender, reader, indexes);
-    this.prefix = new LogPrefix(state, syncer, appender, reader);
+    this.prefix = new LogPrefix(state, syncer, appender, reader, indexes);
 
     // The previous process may have died before it synced the name of the newest file.
     state.directoryDirty = syncer.isDirty();

@@ -12,6 +12,8 @@ import io.millrace.broker.cluster.metadata.state.TopicEntry;
 import io.millrace.broker.partition.Partition;
 import io.millrace.broker.partition.PartitionLookup;
 import io.millrace.broker.partition.offsets.GroupOffsetManager;
+import java.util.Set;
+import java.util.stream.Stream;
 
 /**
  * Samples consumer groups, native and Kafka alike. The coordinator reports the members. Each broker
@@ -51,13 +53,17 @@ public final class GroupMetrics {
     for (Partition partition : partitions.all()) {
       TopicEntry topic = state.topic(partition.id().topicId());
       if (topic != null && partition.leaderTerm() != 0) {
-        partition.groups().names().forEach(group -> addLag(group, topic, partition));
+        Set<String> starting = state.groupsStartingIn(topic.id(), partition.id().partition());
+        Stream.concat(partition.groups().names().stream(), starting.stream())
+            .distinct()
+            .forEach(
+                group ->
+                    addLag(group, topic, partition.groups().read(group, starting.contains(group))));
       }
     }
   }
 
-  private void addLag(String group, TopicEntry topic, Partition partition) {
-    GroupOffsetManager.Progress progress = partition.groups().read(group);
+  private void addLag(String group, TopicEntry topic, GroupOffsetManager.Progress progress) {
     if (!progress.status().isOk()) {
       return; // Another broker may be the leader by now.
     }

@@ -142,7 +142,7 @@ public final class Partition implements PartitionView, ReplicaStateMachine {
     this.barrierGates = new BarrierGates(state::barriers, this::highWatermark, this::wakeFetches);
     this.sequencer =
         new Sequencer(
-            id, settings, environment, raft, rules, state.producers(), log.prefix()::recordBytes);
+            id, settings, environment, raft, rules, state.producers(), log.prefix()::readableBytes);
     this.groups = new GroupOffsetManager(this, state.groups(), sequencer, environment);
     this.maintenance = new PartitionMaintenance(this, sequencer, raft, environment);
     log.onAppend(this::logAppended);

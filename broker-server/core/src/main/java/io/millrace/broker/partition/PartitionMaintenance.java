@@ -19,6 +19,7 @@ import io.millrace.broker.raft.RaftGroup;
 import io.millrace.common.ErrorCode;
 import io.millrace.protocol.batch.ControlBatch;
 import io.millrace.protocol.batch.ControlType;
+import java.io.IOException;
 import java.util.List;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.Consumer;
@@ -31,8 +32,8 @@ import org.slf4j.LoggerFactory;
  * records, expiring producers, growth and compaction. The leader appends each as a control entry,
  * so all replicas make the same change at the same place in the log.
  *
- * <p>Thread-safe and non-blocking. A method without a callback logs a failure, and its caller tries
- * again in its next pass.
+ * <p>Thread-safe. Only retention blocks, to read an index. A method without a callback logs a
+ * failure, and its caller tries again in its next pass.
  */
 public final class PartitionMaintenance {
 
@@ -103,19 +104,14 @@ public final class PartitionMaintenance {
   }
 
   /** On the leader, advances the log start offset past the records that the policy has expired. */
-  public void applyRetention(RetentionPolicy policy) {
+  public void applyRetention(RetentionPolicy policy) throws IOException {
+    long from = partition.logStartOffset();
+    log.prefix().setStart(from);
     // Without quorum contact, the entry could not commit.
     if (policy.isUnlimited() || partition.leaderTerm() == 0 || !raft.hasQuorumContact()) {
       return;
     }
-    // Read in this order, so that the log time covers every committed record in the segments.
-    List<SegmentStats> segments = log.prefix().segments();
-    long end = partition.lastStableOffset();
-    long newestTime = partition.logTime();
-    long from = partition.logStartOffset();
-    long now = environment.clock().clusterMillis();
-    long limit = Math.min(end, partition.extension(ControlType.QUEUE).retainFrom());
-    long to = policy.logStartOffset(segments, from, limit, newestTime, now);
+    long to = logStartUnder(policy);
     if (to > from && retentionInFlight.compareAndSet(false, true)) {
       moveLogStart(
           to,
@@ -124,6 +120,19 @@ public final class PartitionMaintenance {
             logIfFailed(status);
           });
     }
+  }
+
+  /** Returns the log start offset that a policy leads to now, and changes nothing. */
+  public long logStartUnder(RetentionPolicy policy) throws IOException {
+    // Read in this order, so that the log time covers every committed record in the segments.
+    List<SegmentStats> segments = log.prefix().segments();
+    long end = partition.lastStableOffset();
+    long newestTime = partition.logTime();
+    long from = partition.logStartOffset();
+    long now = environment.clock().clusterMillis();
+    long limit = Math.min(end, partition.extension(ControlType.QUEUE).retainFrom());
+    long to = policy.logStartOffset(segments, from, limit, newestTime, now);
+    return Math.max(to, Math.min(limit, policy.offsetWithinSegment(log.prefix(), to, now)));
   }
 
   /**

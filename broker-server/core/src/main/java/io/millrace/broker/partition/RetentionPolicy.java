@@ -1,16 +1,28 @@
 package io.millrace.broker.partition;
 
+import io.millrace.broker.log.LogPrefix;
 import io.millrace.broker.log.LogPrefix.SegmentStats;
 import io.millrace.broker.partition.append.LogClock;
+import io.millrace.protocol.topic.SegmentDefaults;
+import java.io.IOException;
 import java.util.List;
 
 /**
- * Chooses the log start offset from a topic's retention limits. The leader evaluates this pure
- * function on its own segments and replicates the result.
+ * Chooses the log start offset from a topic's retention limits. The leader evaluates them on its
+ * own log and replicates the result.
  *
- * <p>Only whole segments are deleted. A segment expires when its newest record is older than the
- * time limit, or when the later segments hold more than four fifths of the size limit. The last
+ * <p>Usually, whole segments are deleted. A segment expires when its newest record is older than
+ * the time limit, or when the later segments hold more than four fifths of the size limit. The last
  * fifth is headroom for records that arrive before the files are removed.
+ *
+ * <p>If what remains still exceeds a limit, the log start moves into the first segment. That
+ * happens when a segment was written under other settings:
+ *
+ * <pre>
+ * 95 MiB are written without a limit     one segment
+ * the limit becomes 10 MiB               the newest 8.1 MiB can be read, and the file stays
+ * 9 MiB more are written                 the file is deleted
+ * </pre>
  *
  * @param millis the retention time, or 0 for unlimited
  * @param bytes the maximum size of a partition's record batches, or 0 for unlimited
@@ -34,7 +46,7 @@ public record RetentionPolicy(long millis, long bytes, long restoredMillis) {
   }
 
   /**
-   * Returns the new log start offset, which is at least the current one.
+   * Returns the log start offset after deleting whole segments. This is a pure function.
    *
    * @param segments the leader's segments, oldest first
    * @param highWatermark read after {@code segments}
@@ -68,6 +80,23 @@ public record RetentionPolicy(long millis, long bytes, long restoredMillis) {
       start = segment.endOffset();
     }
     return start;
+  }
+
+  /**
+   * Returns how far to move the log start into its segment. Records may outlive the time limit by
+   * the age of a default segment. Otherwise, every check would append an entry to the log.
+   */
+  long offsetWithinSegment(LogPrefix log, long start, long now) throws IOException {
+    long offset = start;
+    long oldestTime = millis == 0 ? -1 : log.logTimeAt(start);
+    if (oldestTime >= 0 && isExpired(oldestTime, now - SegmentDefaults.millisFor(millis))) {
+      offset = log.skipUntil(start, now - millis - LogClock.INTERVAL_MILLIS);
+    }
+    long remainingBytes = bytes == 0 ? 0 : log.bytesFrom(start);
+    if (remainingBytes > bytes) {
+      offset = Math.max(offset, log.skipBytes(start, remainingBytes - targetBytes()));
+    }
+    return offset;
   }
 
   /**

@@ -209,7 +209,7 @@ class LogStartOffsetTest {
   }
 
   @Test
-  void retriesFailedRetention() {
+  void retriesFailedRetention() throws Exception {
     fixture.store(10);
     fixture.clock.millis += 60_000;
     RetentionPolicy retention = new RetentionPolicy(10_000, 0);
@@ -225,7 +225,7 @@ class LogStartOffsetTest {
   }
 
   @Test
-  void followerDoesNotApplyRetention() {
+  void followerDoesNotApplyRetention() throws Exception {
     fixture.store(10);
     fixture.raft.stepDown(2, 0);
     fixture.clock.millis += 60_000;
@@ -234,7 +234,7 @@ class LogStartOffsetTest {
   }
 
   @Test
-  void aClockThatWentBackKeepsRecordsLonger() {
+  void aClockThatWentBackKeepsRecordsLonger() throws Exception {
     fixture.clock.millis += 100_000;
     fixture.store(10);
     fixture.clock.millis += -90_000;
@@ -243,7 +243,7 @@ class LogStartOffsetTest {
   }
 
   @Test
-  void clockJumpDoesNotExpireRecords() {
+  void clockJumpDoesNotExpireRecords() throws Exception {
     fixture.store(10);
     RetentionPolicy retention = new RetentionPolicy(100_000, 0);
     fixture.clock.step(Duration.ofDays(365).toMillis());
@@ -261,7 +261,7 @@ class LogStartOffsetTest {
   }
 
   @Test
-  void leaderWithoutQuorumContactDeletesNothing() {
+  void leaderWithoutQuorumContactDeletesNothing() throws Exception {
     fixture.store(10);
     fixture.clock.millis += 60_000;
     fixture.raft.quorumContact = false;
@@ -270,13 +270,13 @@ class LogStartOffsetTest {
   }
 
   @Test
-  void deletesOldestSegmentsAboveSizeLimit() {
+  void deletesOldestSegmentsAboveSizeLimit() throws Exception {
     for (int i = 0; i < 40; i++) {
       fixture.store(1, 200_000);
     }
     List<SegmentStats> segments = fixture.log.prefix().segments();
     assertThat(segments).hasSizeGreaterThan(5);
-    long limit = 4_000_000;
+    long limit = 6_000_000; // Its last fifth has room for a segment.
     fixture.partition.maintenance().applyRetention(new RetentionPolicy(0, limit));
     fixture.raft.commitAll();
 
@@ -285,5 +285,44 @@ class LogStartOffsetTest {
     long left =
         segments.stream().filter(s -> s.baseOffset() >= start).mapToLong(SegmentStats::bytes).sum();
     assertThat(left).isBetween(limit * 4 / 5, limit * 81 / 100 + (1 << 20));
+  }
+
+  @Test
+  void sizeLimitAppliesWithinALargeSegmentAndMakesRoom() throws Exception {
+    for (int i = 0; i < 90; i++) {
+      fixture.store(1, 10_000);
+    }
+    assertThat(fixture.log.segmentCount()).isOne();
+    fixture.partition.setMaxBytes(200_000);
+    RetentionPolicy retention = new RetentionPolicy(0, 100_000);
+
+    fixture.partition.maintenance().applyRetention(retention);
+    fixture.raft.commitAll();
+    fixture.partition.maintenance().applyRetention(retention);
+
+    assertThat(fixture.raft.inFlight()).as("it has settled").isZero();
+    assertThat(fixture.partition.logStartOffset()).as("81 kB remain").isEqualTo(81);
+    assertThat(fixture.store(1, 10_000)).isEqualTo(90);
+  }
+
+  @Test
+  void timeLimitAppliesWithinALongSegment() throws Exception {
+    for (int second = 0; second < 200; second++) {
+      fixture.store(1);
+      fixture.clock.millis += 1000;
+    }
+    RetentionPolicy retention = new RetentionPolicy(80_000, 0);
+
+    fixture.partition.maintenance().applyRetention(retention);
+    fixture.raft.commitAll();
+    assertThat(fixture.partition.logStartOffset()).isEqualTo(120);
+
+    fixture.clock.millis += 8_000;
+    fixture.partition.maintenance().applyRetention(retention);
+    assertThat(fixture.raft.inFlight()).as("within a tenth of the limit").isZero();
+    fixture.clock.millis += 1_000;
+    fixture.partition.maintenance().applyRetention(retention);
+    fixture.raft.commitAll();
+    assertThat(fixture.partition.logStartOffset()).isEqualTo(129);
   }
 }

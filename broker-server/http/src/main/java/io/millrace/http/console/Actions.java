@@ -35,9 +35,8 @@ final class Actions {
   /** A redrive stops after this time, so that it ends before its HTTP connection does. */
   private static final long REDRIVE_MILLIS = 20_000;
 
-  // The defaults of `dlq redrive`.
+  // The default of `dlq redrive`.
   private static final long REDRIVE_RECORDS_PER_SECOND = 100;
-  private static final double STOP_RATIO = 0.1;
 
   /** A redrive holds a few copies of a record on the broker's heap. */
   private static final long MAX_REDRIVEN_BYTES = 2 << 20;
@@ -113,13 +112,21 @@ final class Actions {
               .formatted(Math.min(count, letters.open()), letters.open(), letters.topic()));
       Deadline deadline = Deadline.after(REDRIVE_MILLIS);
       var throttler = RateThrottler.ofSystem(REDRIVE_RECORDS_PER_SECOND);
-      return new Redrive(client, letters, STOP_RATIO, SEND_TIMEOUT)
-          .run(
-              new DeadLetters.Selection(null, count, MAX_REDRIVEN_BYTES),
-              (sent, returned) -> {
-                Platform.current().sleep(throttler.reserve(1));
-                return deadline.remainingMillis() > 0;
-              });
+      var listener =
+          new Redrive.Listener() {
+            @Override
+            public boolean beforeSend(long sent, long processed) throws InterruptedException {
+              Platform.current().sleep(throttler.reserve(1));
+              return waiting(sent, processed);
+            }
+
+            @Override
+            public boolean waiting(long sent, long processed) {
+              return deadline.remainingMillis() > 0;
+            }
+          };
+      return new Redrive(client, letters, true, SEND_TIMEOUT)
+          .run(new DeadLetters.Selection(null, count, MAX_REDRIVEN_BYTES), listener);
     } finally {
       redriving.release();
     }

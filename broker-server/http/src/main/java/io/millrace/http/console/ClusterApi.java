@@ -47,11 +47,13 @@ final class ClusterApi {
       List<Broker> brokers,
       Partition metadata,
       List<Topic> topics,
+      @Nullable String outage,
       List<String> warnings) {}
 
   record Broker(
       int id,
       String address,
+      @Nullable String kafkaAddress,
       @Nullable String version,
       @Nullable String rack,
       @Nullable String problem,
@@ -212,6 +214,7 @@ final class ClusterApi {
         brokers,
         requireNonNull(partitions.get(ClusterHealth.METADATA)).get(0),
         topics,
+        health.outage().orElse(null),
         warnings());
   }
 
@@ -237,6 +240,7 @@ final class ClusterApi {
     return new Broker(
         broker.id(),
         broker.address(),
+        health.kafkaAddress(broker.id()),
         health.version(broker.id()),
         health.rack(broker.id()),
         health.problem(broker).orElse(null),

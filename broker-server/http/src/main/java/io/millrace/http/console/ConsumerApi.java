@@ -10,6 +10,7 @@ import io.millrace.common.TopicPartition;
 import io.millrace.inspect.ClusterOperations;
 import io.millrace.inspect.DeadLetterTopics;
 import io.millrace.inspect.GroupView;
+import io.millrace.inspect.LagTrends;
 import io.millrace.inspect.QueueView;
 import io.millrace.protocol.message.OffsetFetchResult;
 import java.time.Duration;
@@ -27,6 +28,10 @@ final class ConsumerApi {
   /** The first unprocessed offset of a group, and the processed ranges above it. */
   record Position(String name, long offset, List<ProcessedRange> processed, long lag) {}
 
+  /** {@code trends} has an entry for each group. */
+  record Groups(List<GroupAdmin.Group> groups, List<String> trends, List<String> brokerErrors) {}
+
+  private final LagTrends trends = new LagTrends();
   private final MillraceClient client;
   private final ClusterOperations operations;
 
@@ -35,17 +40,25 @@ final class ConsumerApi {
     this.operations = ClusterOperations.of(client.admin());
   }
 
-  GroupAdmin.Listing groups() throws InterruptedException {
+  Groups groups() throws InterruptedException {
     GroupAdmin.Listing all = Calls.await(client.admin().groups().list());
     var groups =
         all.groups().stream()
-            .filter(group -> !group.name().equals(DeadLetterTopics.PROGRESS_GROUP));
-    return new GroupAdmin.Listing(groups.toList(), all.brokerErrors());
+            .filter(group -> !group.name().equals(DeadLetterTopics.PROGRESS_GROUP))
+            .toList();
+    return new Groups(groups, groups.stream().map(this::trend).toList(), all.brokerErrors());
+  }
+
+  private String trend(GroupAdmin.Group group) {
+    boolean mayHaveMembers = group.members() > 0 || group.state() == GroupAdmin.State.UNKNOWN;
+    var lag =
+        new LagTrends.Lag(group.lagRecords(), group.lagTime().toMillis(), mayHaveMembers, null);
+    return trends.explain("list " + group.name() + " " + group.partitions(), lag);
   }
 
   GroupView group(String name) throws InterruptedException {
     // The page links to stuck records instead of reading their keys on every poll.
-    return GroupView.of(client, Calls.await(operations.describeGroup(name)), Duration.ZERO);
+    return GroupView.of(client, Calls.await(operations.describeGroup(name)), Duration.ZERO, trends);
   }
 
   List<QueueView> queues() throws InterruptedException {

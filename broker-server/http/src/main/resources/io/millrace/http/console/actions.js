@@ -63,12 +63,9 @@ export function SendRecord({ topic }) {
 export function RedriveLetters({ topic, open }) {
   const wanted = Math.min(open, MAX_REDRIVE);
   async function redrive() {
-    const { sent, returned, stopped, firstSkipped } =
-      await post('redrive', { topic, count: wanted });
-    const summary =
-      `Redrove ${count(sent)} of ${count(wanted)}; ${count(returned)} failed again so far.`;
-    if (stopped) throw new Error(`${summary} Stopped, because that is too many.`);
-    if (firstSkipped) throw new Error(`${summary} Could not redrive ${firstSkipped}`);
+    const { sent, processed, problem } = await post('redrive', { topic, count: wanted });
+    const summary = `Redrove ${count(sent)} of ${count(wanted)}; ${count(processed)} processed.`;
+    if (problem) throw new Error(`${summary} ${problem[0].toUpperCase()}${problem.slice(1)}.`);
     return summary;
   }
   return html`

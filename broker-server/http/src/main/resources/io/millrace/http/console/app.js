@@ -36,8 +36,8 @@ function health({ brokers, metadata, topics }) {
   const leaderless = partitions.filter(partition => !partition.leader).length;
   const degraded = partitions.filter(partition => partition.problems.length).length;
   const unhealthy = brokers.filter(broker => broker.problem).length;
-  if (!metadata.leader) return ['bad', 'No metadata leader'];
   if (leaderless) return ['bad', `${plural(leaderless, 'partition')} without a leader`];
+  if (!metadata.leader) return ['bad', 'No metadata leader'];
   if (unhealthy) return ['warn', `${plural(unhealthy, 'broker')} unhealthy`];
   if (degraded) return ['warn', `${plural(degraded, 'partition')} degraded`];
   return metadata.problems.length ? ['warn', 'Metadata degraded'] : ['good', 'Healthy'];

@@ -25,26 +25,6 @@ function groupState(state) {
 const LagChart = ({ backlog, names }) => html`
   <${Chart} title="Consumer lag" unit="unprocessed records" series=${backlog} names=${names} />`;
 
-/**
- * Says where the lag of a group or partition is heading. The rates are records per second, and NaN
- * until they are measured. The list of groups knows only `growth`.
- */
-function trend({ lag, lagMillis, members, written, finished, growth = written - finished }) {
-  const perSecond = value => `${compact(Number(value.toPrecision(2)))}/s`;
-  if (!lag) return 'up to date';
-  if (members === 0 && !(finished > 0 || growth < 0)) return 'the group has no members';
-  if (lagMillis < NORMAL_LAG_MILLIS) return `only ${duration(lagMillis)} behind`;
-  if (Number.isNaN(growth)) return 'measuring the rates…';
-  if (finished < 0) return 'the group was recently moved back to earlier offsets';
-  if (finished === 0) {
-    return `stuck: producers write ${perSecond(written)} and the group commits nothing`;
-  }
-  const cause = finished === undefined ? ''
-    : `producers write ${perSecond(written)} and the group finishes ${perSecond(finished)}, so `;
-  if (growth >= 0) return `${cause}the lag ${growth ? `grows by ${perSecond(growth)}` : 'stays'}`;
-  return `${cause}it is catching up, done in about ${duration((1000 * lag) / -growth)}`;
-}
-
 /** Links to the open dead letters of a group or queue. Without a visible topic for them, a dash. */
 function openDeadLetters(name, cluster, { data, error }) {
   const topics = new Set(cluster.topics.map(topic => topic.name));
@@ -59,14 +39,11 @@ function openDeadLetters(name, cluster, { data, error }) {
 const deadLetterColumn = (cluster, feed) =>
   column('Open dead letters', row => openDeadLetters(row.name, cluster, feed), 'number');
 
-export function Groups({ cluster, groups, deadLetters, backlog }) {
+export function Groups({ cluster, groups, deadLetters }) {
   const members = group => (group.state === 'UNKNOWN' ? undefined : group.members);
-  const why = group => (!isLagComplete(cluster, groups.data) ? 'unknown' : trend({
-    lag: group.lagRecords,
-    lagMillis: group.lagTime,
-    members: members(group),
-    growth: rate(backlog, group.name),
-  }));
+  const why = group => (isLagComplete(cluster, groups.data)
+    ? groups.data.trends[groups.data.groups.indexOf(group)]
+    : 'unknown');
   const columns = [
     column('Group', group => nameLink('group', group.name)),
     column('State', group => groupState(group.state)),
@@ -130,7 +107,7 @@ export function Queues({ cluster, queues, deadLetters }) {
 
 export const ConsumersPage = ({ cluster, groups, queues, deadLetters, backlog }) => html`
   <${LagChart} backlog=${backlog} />
-  <${Groups} ...${{ cluster, groups, deadLetters, backlog }} />
+  <${Groups} ...${{ cluster, groups, deadLetters }} />
   <${Queues} ...${{ cluster, queues, deadLetters }} />`;
 
 /** Finds leaderless partitions in a group's topics. They may be missing from its own list. */
@@ -144,23 +121,9 @@ function leaderless({ partitions, members }, cluster) {
 
 export function GroupPage({ params: { name }, cluster, backlog }) {
   const feed = useApi('group', { name }, 2000);
-  const measured = (feed.data?.partitions ?? []).filter(row => row.lagRecords !== undefined);
-  const line = (kind, row) => `${kind} ${row.topic}/${row.partition}`;
-  const progress = useSeries(feed, () => (feed.error ? [] : measured).flatMap(row => [
-    [line('written', row), row.highWatermark],
-    [line('finished', row), row.highWatermark - row.lagRecords - row.recordsLost],
-  ]));
-  const trendOf = rows => trend({
-    lag: sum(rows, row => row.lagRecords),
-    lagMillis: Math.max(...rows.map(row => row.lagMillis)),
-    members: feed.data.members.length,
-    written: sum(rows, row => rate(progress, line('written', row))),
-    finished: sum(rows, row => rate(progress, line('finished', row))),
-  });
-  const why = row => [...(row.holder && row.lagRecords ? [trendOf([row])] : []), ...row.reasons];
   function summary(group) {
     const [first, ...others] = leaderless(group, cluster);
-    if (!first) return measured.length > 0 && html`<p class="summary">${trendOf(measured)}.</p>`;
+    if (!first) return group.trend && html`<p class="summary">${group.trend}.</p>`;
     return html`
       <p class="notice bad">
         The group cannot read ${partitionLink(first.topic, first.partition)}, which has no
@@ -175,7 +138,7 @@ export function GroupPage({ params: { name }, cluster, backlog }) {
     column('Committed offset', offsetLink, 'number'),
     numberColumn('Lag', row => row.lagRecords),
     numberColumn('Oldest unprocessed', row => row.lagMillis || undefined, duration),
-    column('Why', row => lines(why(row)), 'content'),
+    column('Why', row => lines(row.reasons), 'content'),
   ];
   const memberColumns = [
     column('Member', member => member.member, 'wrap'),

@@ -6,7 +6,7 @@ import { sum } from './format.js';
 
 const MAX_SAMPLES = 300;
 
-/** A rate needs more than the five seconds between two commits of a Kafka consumer. */
+/** Shorter times give rates that jump. */
 const MIN_RATE_MILLIS = 6000;
 const MAX_RATE_MILLIS = 30_000;
 

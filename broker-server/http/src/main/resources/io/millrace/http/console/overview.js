@@ -5,7 +5,8 @@ import { bytes, count, duration } from './format.js';
 import { ReplicaGrid } from './grid.js';
 import { Badge, Card, Events, Facts, link, Warnings } from './widgets.js';
 
-function Broker({ broker: { id, address, version, rack, problem, status }, cluster }) {
+function Broker({ broker, cluster }) {
+  const { id, address, kafkaAddress, version, rack, problem, status } = broker;
   const partitions = cluster.topics.flatMap(topic => topic.partitions);
   const facts = status && {
     'Leads': count(partitions.filter(each => each.leader === id).length),
@@ -22,16 +23,19 @@ function Broker({ broker: { id, address, version, rack, problem, status }, clust
   return html`
     <${Card} title=${html`Broker ${id} <small>${address}</small>`} aside=${badges}>
       <small>version ${version}${rack && ` · rack ${rack}`}</small>
+      ${kafkaAddress && html`<small> · Kafka clients ${kafkaAddress}</small>`}
       ${status && html`<${Facts} facts=${facts} />`}
       ${problem && html`<p class="notice ${level}">${problem}</p>`}
     <//>`;
 }
 
 export const OverviewPage = ({ cluster, groups, queues, deadLetters, throughput, backlog }) => html`
-  ${!cluster.metadata.leader && html`
+  ${cluster.outage && html`
     <p class="notice bad">
-      The <a href=${link('partition')}>metadata group</a> has no leader, so topics and group
-      ${' '}members cannot change. ${cluster.metadata.whyNoLeader}
+      ${cluster.outage}
+      ${!cluster.metadata.leader && html`
+        ${' '}The <a href=${link('partition')}>metadata group</a> has no leader.
+        ${' '}${cluster.metadata.whyNoLeader}`}
     </p>`}
   <${Warnings} messages=${cluster.warnings} />
   <div class="columns">
@@ -42,7 +46,7 @@ export const OverviewPage = ({ cluster, groups, queues, deadLetters, throughput,
     <${Chart} title="Consumer lag" unit="unprocessed records" series=${backlog} />
   </div>
   <${ReplicaGrid} topics=${cluster.topics} brokers=${cluster.brokers} />
-  <${Groups} ...${{ cluster, groups, deadLetters, backlog }} />
+  <${Groups} ...${{ cluster, groups, deadLetters }} />
   ${queues.data?.length > 0 && html`<${Queues} ...${{ cluster, queues, deadLetters }} />`}
   <${Events} limit=${6} />`;
 

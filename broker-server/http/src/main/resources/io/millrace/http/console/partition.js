@@ -151,7 +151,10 @@ function RaftGroup({ topic, partition, queues, offset }) {
       </h1>
       <${Facts} facts=${facts} />
     </div>
-    ${!leader && html`<p class="notice bad">There is no leader. ${partition.whyNoLeader}</p>`}
+    ${!leader && html`
+      <p class="notice bad">
+        Nothing can be read or written here, because there is no leader. ${partition.whyNoLeader}
+      </p>`}
     <${Logs} ...${{ topic, partition, queues, histories }} />
     <${Elections} histories=${histories} />
     <div class="columns">

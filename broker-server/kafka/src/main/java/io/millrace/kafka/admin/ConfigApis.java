@@ -264,7 +264,6 @@ public record ConfigApis(
       Caller caller, ConfigResource resource, Map<String, String> changes, boolean validateOnly) {
     if (resource.type() == ConfigResource.Type.TOPIC) {
       TopicEntry topic = topics.require(caller, Permission.TOPIC_ALTER_CONFIGS, resource.name());
-      restoreBrokerDefaults(topic, changes);
       return topics.alter(
           caller,
           topic,
@@ -288,17 +287,6 @@ public record ConfigApis(
     return group
         ? Changes.andThen(stored, () -> groupConfigs.alterQueues(resource.name(), changes))
         : stored;
-  }
-
-  /**
-   * Turns the deletion of a topic's config into a return to the broker's default. Deleting a config
-   * that the topic does not have must change nothing. MirrorMaker does that on every sync, and
-   * would otherwise give a retention limit to a topic that is older than the default.
-   */
-  private void restoreBrokerDefaults(TopicEntry topic, Map<String, String> changes) {
-    Map<String, String> defaults = brokerConfigs.newTopicConfigs();
-    defaults.keySet().retainAll(TopicConfigs.of(topic.overrides()).own().keySet());
-    defaults.forEach((name, value) -> changes.replace(name, null, value));
   }
 
   /** Lists what can have configs (KIP-1142). A group is listed if it has one. */

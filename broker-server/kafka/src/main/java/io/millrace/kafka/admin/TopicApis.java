@@ -29,6 +29,7 @@ import io.millrace.protocol.message.ResponseContext;
 import io.millrace.protocol.message.TopicChanges;
 import io.millrace.protocol.message.TopicSettings;
 import java.util.ArrayList;
+import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
@@ -165,14 +166,16 @@ public record TopicApis(BrokerServices broker, BrokerConfigs brokerConfigs) {
   }
 
   private TopicSettings settingsOf(CreatableTopic topic) {
-    Map<String, String> configs = brokerConfigs.newTopicConfigs();
+    Map<String, String> configs = new HashMap<>();
     for (var config : topic.configs()) {
       configs.put(
           config.name(),
           Configs.normalize(TopicConfigs.DEFINITIONS, config.name(), config.value()));
     }
     TopicSettings counts = countsOf(topic);
-    return TopicSettingsRules.changed(counts, TopicConfigs.changes(counts, configs, true));
+    TopicSettings own =
+        TopicSettingsRules.changed(counts, TopicConfigs.changes(counts, configs, true));
+    return TopicSettingsRules.withDefaults(own, brokerConfigs.topicDefaults());
   }
 
   /** Validates each count separately, because Kafka has an error for each. */

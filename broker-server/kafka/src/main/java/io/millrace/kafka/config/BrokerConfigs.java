@@ -127,17 +127,28 @@ public record BrokerConfigs(BrokerServices broker) {
         : TopicSettingsRules.withCounts(TopicSettings.getDefaultInstance(), brokers).getReplicas();
   }
 
-  /** Returns the topic configs that a new topic gets unless its request sets them. */
-  public Map<String, String> newTopicConfigs() {
+  /** Returns what a new topic gets unless its request sets it, whichever client that comes from. */
+  public TopicSettings topicDefaults() {
     Configs configs = of(id());
     Map<String, String> values = new HashMap<>();
+    Map<String, String> sources = new HashMap<>();
     KafkaSettings.TOPIC_DEFAULTS.forEach(
         (setting, config) -> {
-          if (configs.layersWith(setting.name()).get(0).source() != ConfigSource.DEFAULT_CONFIG) {
+          ConfigSource source = configs.layersWith(setting.name()).get(0).source();
+          if (source != ConfigSource.DEFAULT_CONFIG) {
             values.put(config, configs.get(setting.name()));
+            sources.put(TopicConfigs.settingOf(config).key(), source.name());
           }
         });
-    return values;
+    Integer replicas = broker.config().get(KafkaSettings.REPLICAS);
+    return TopicConfigs.changes(TopicSettings.getDefaultInstance(), values, true)
+        .getSet()
+        .toBuilder()
+        .putAllInherited(sources)
+        .setPartitions(broker.config().get(KafkaSettings.PARTITIONS))
+        // An even count gets one more replica.
+        .setReplicas(replicas == null ? 0 : broker.metadataApis().replicasFor(replicas | 1))
+        .build();
   }
 
   /** Throws {@link InvalidConfigurationException} if a new topic could not have this config. */

@@ -14,7 +14,7 @@ import org.apache.kafka.common.errors.InvalidConfigurationException;
 
 /**
  * The broker settings that Kafka has too. They keep its names, so that a test or a deployment can
- * keep its values. They concern only Kafka's clients.
+ * keep its values. The defaults of topics apply to all clients, and the rest only to Kafka's.
  */
 public final class KafkaSettings {
 
@@ -57,14 +57,14 @@ public final class KafkaSettings {
           "num.partitions",
           ConfigKey.integer(1, TopicSettingsRules.MAX_PARTITIONS),
           config -> TopicSettingsRules.DEFAULT_PARTITIONS,
-          "Partitions of a topic that a Kafka client creates without a count, 1 to 1000. Default: 1.");
+          "Partitions of a topic that is created without a count, 1 to 1000. Default: 1.");
 
   public static final ConfigKey<Integer> REPLICAS =
       new ConfigKey<>(
           "default.replication.factor",
           ConfigKey.integer(1, 5),
           config -> null,
-          "Replicas of a topic that a Kafka client creates without a count, 1 to 5. Default: 3, or 1 with fewer brokers.");
+          "Replicas of a topic that is created without a count, 1 to 5. Default: 3, or 1 with fewer brokers.");
 
   public static final ConfigKey<Integer> INITIAL_REBALANCE_DELAY =
       new ConfigKey<>(
@@ -100,7 +100,7 @@ public final class KafkaSettings {
     String doc =
         "The "
             + topicConfig
-            + " of a topic that a Kafka client creates without one. Default: that of any topic.";
+            + " of a topic that is created without one. Default: that of the topic setting.";
     TOPIC_DEFAULTS.put(
         new ConfigKey<>(name, value -> parse(topicConfig, value), config -> null, doc),
         topicConfig);

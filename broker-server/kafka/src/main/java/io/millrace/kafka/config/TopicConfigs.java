@@ -15,6 +15,7 @@ import io.millrace.protocol.message.FsyncPolicy;
 import io.millrace.protocol.message.TopicChanges;
 import io.millrace.protocol.message.TopicSettings;
 import io.millrace.protocol.topic.TopicSetting;
+import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
@@ -56,6 +57,13 @@ public final class TopicConfigs {
   private static final String FLUSH_MILLIS =
       requireNonNull(TopicSetting.FSYNC_INTERVAL_MILLIS.kafkaName());
   private static final String LOG_APPEND_TIME = "LogAppendTime";
+
+  /** Where a default that a topic has inherited can have been set. */
+  private static final List<ConfigSource> BROKER_SOURCES =
+      List.of(
+          ConfigSource.DYNAMIC_BROKER_CONFIG,
+          ConfigSource.DYNAMIC_DEFAULT_BROKER_CONFIG,
+          ConfigSource.STATIC_BROKER_CONFIG);
 
   /** The settings that follow one config each, by its name. The fsync policy follows two. */
   private static final Map<String, TopicSetting> SETTINGS =
@@ -166,11 +174,25 @@ public final class TopicConfigs {
     }
     // A native change of a setting removes its config, so a stored config is never out of date.
     own.putAll(overrides.getKafkaConfigsMap());
-    return new Configs(
-        DEFINITIONS,
-        List.of(
-            new Configs.Layer(ConfigSource.TOPIC_CONFIG, own),
-            new Configs.Layer(ConfigSource.DEFAULT_CONFIG, defaults)));
+    List<Configs.Layer> layers = new ArrayList<>();
+    layers.add(new Configs.Layer(ConfigSource.TOPIC_CONFIG, own));
+    for (ConfigSource source : BROKER_SOURCES) {
+      Map<String, String> inherited = new HashMap<>();
+      SETTINGS.forEach(
+          (name, setting) -> {
+            if (source.name().equals(overrides.getInheritedMap().get(setting.key()))
+                && own.containsKey(name)) {
+              inherited.put(name, own.remove(name));
+            }
+          });
+      layers.add(new Configs.Layer(source, inherited));
+    }
+    layers.add(new Configs.Layer(ConfigSource.DEFAULT_CONFIG, defaults));
+    return new Configs(DEFINITIONS, layers);
+  }
+
+  static TopicSetting settingOf(String config) {
+    return requireNonNull(SETTINGS.get(config));
   }
 
   private static int majority(TopicSettings topic) {

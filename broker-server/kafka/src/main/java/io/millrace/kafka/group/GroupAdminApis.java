@@ -101,7 +101,13 @@ record GroupAdminApis(KafkaCoordinator coordinator, ShareGroups shares, int brok
         continue;
       }
       ConsumerGroupEntry entry = coordinator.entry(name);
-      DescribedGroup group = entry == null ? missing(name, request.version()) : description(entry);
+      // Newer clients then use ConsumerGroupDescribe. Older ones cannot, so they get a description.
+      boolean isOtherKind =
+          entry != null
+              && entry.usesConsumerProtocol()
+              && request.version() >= FIRST_VERSION_WITH_NOT_FOUND;
+      DescribedGroup group =
+          entry == null || isOtherKind ? missing(name, request.version()) : description(entry);
       if (request.data().includeAuthorizedOperations() && group.errorCode() == Errors.NONE.code()) {
         group.setAuthorizedOperations(
             request.caller().authorizedOperations(ResourceType.GROUP, name));
@@ -121,7 +127,7 @@ record GroupAdminApis(KafkaCoordinator coordinator, ShareGroups shares, int brok
   private static DescribedGroup missing(String name, short version) {
     var group = new DescribedGroup().setGroupId(name).setGroupState(GroupState.DEAD.toString());
     if (version >= FIRST_VERSION_WITH_NOT_FOUND) {
-      var error = ApiErrors.of(Errors.GROUP_ID_NOT_FOUND, "Group " + name + " does not exist");
+      var error = ApiErrors.of(Errors.GROUP_ID_NOT_FOUND, "There is no classic group " + name);
       group.setErrorCode(error.error().code()).setErrorMessage(error.message());
     }
     return group;

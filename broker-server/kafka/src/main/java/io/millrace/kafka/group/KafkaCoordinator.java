@@ -8,6 +8,7 @@ import com.google.protobuf.Message;
 import io.millrace.broker.BrokerServices;
 import io.millrace.broker.api.DeduplicatingErrorLog;
 import io.millrace.broker.cluster.CoordinatorRuntime;
+import io.millrace.broker.cluster.LeaderCaller;
 import io.millrace.broker.cluster.metadata.MetadataRaftGroup;
 import io.millrace.broker.cluster.metadata.message.ClassicGroupImage;
 import io.millrace.broker.cluster.metadata.state.ConsumerGroupEntry;
@@ -27,8 +28,10 @@ import io.millrace.broker.limit.Limit;
 import io.millrace.broker.limit.LimitExceededException;
 import io.millrace.broker.limit.Quota;
 import io.millrace.broker.partition.state.GroupNames;
+import io.millrace.common.ErrorCode;
 import io.millrace.kafka.protocol.KafkaErrors;
 import io.millrace.protocol.message.BareResponse;
+import io.millrace.protocol.message.ErrorInfo;
 import io.millrace.protocol.message.GroupDeleteRequest;
 import io.millrace.protocol.message.GroupDescribeResponse;
 import io.millrace.protocol.message.GroupHeartbeatResponse;
@@ -387,13 +390,14 @@ final class KafkaCoordinator
   }
 
   /**
-   * Returns a group for reading. One that Kafka clients do not use has no members and is not kept.
+   * Returns a group for reading. One that Kafka's consumers do not use, such as a queue, has no
+   * members and is not kept.
    *
    * <p>Timeouts that are due take effect first. Kafka's timers are exact, so a client that has
    * waited for a session to expire expects the member to be gone, and not only at the next tick.
    */
   Group get(String name) {
-    checkName(name);
+    checkSyntax(name);
     Group group = load(name);
     if (group == null) {
       return new Group(name);
@@ -427,6 +431,7 @@ final class KafkaCoordinator
   /** Keeps a group loaded, whatever the quota. */
   private Group acquire(Group group, Errors conflict) {
     String name = group.name;
+    checkName(name);
     ConsumerGroupEntry entry = entry(name);
     if (entry != null && !entry.members().isEmpty() && !entry.usesConsumerProtocol()) {
       throw conflict.exception(
@@ -500,6 +505,24 @@ final class KafkaCoordinator
   CompletableFuture<ReplicatedGroup.Offsets> read(
       Group group, Collection<PartitionKey> partitions, Account reader) {
     return reads.run(reader, partitions.size(), () -> group.replicated.read(partitions));
+  }
+
+  /** Deletes a group's offsets in partitions of a topic that no member reads, or says why not. */
+  CompletableFuture<Errors> deleteOffsets(
+      String name, TopicEntry topic, Collection<PartitionKey> partitions) {
+    return services
+        .groupAdministration()
+        .deleteOffsets(name, topic, partitions, LeaderCaller.Policy.IDEMPOTENT)
+        .handle(
+            (deleted, failure) -> {
+              if (failure == null) {
+                return Errors.NONE;
+              }
+              ErrorInfo error = FatalErrorHandler.toError(failure);
+              return ErrorCode.of(error.getCode()) == ErrorCode.GROUP_ACTIVE
+                  ? Errors.GROUP_SUBSCRIBED_TO_TOPIC
+                  : Errors.forException(KafkaErrors.ofGroup(error));
+            });
   }
 
   /** Deletes a group without members, and its offsets. Joins and commits must wait meanwhile. */

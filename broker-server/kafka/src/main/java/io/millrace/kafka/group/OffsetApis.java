@@ -36,6 +36,7 @@ import org.apache.kafka.common.message.OffsetCommitResponseData;
 import org.apache.kafka.common.message.OffsetCommitResponseData.OffsetCommitResponsePartition;
 import org.apache.kafka.common.message.OffsetCommitResponseData.OffsetCommitResponseTopic;
 import org.apache.kafka.common.message.OffsetDeleteRequestData;
+import org.apache.kafka.common.message.OffsetDeleteRequestData.OffsetDeleteRequestTopic;
 import org.apache.kafka.common.message.OffsetDeleteResponseData;
 import org.apache.kafka.common.message.OffsetDeleteResponseData.OffsetDeleteResponsePartition;
 import org.apache.kafka.common.message.OffsetDeleteResponseData.OffsetDeleteResponseTopic;
@@ -319,44 +320,51 @@ record OffsetApis(KafkaCoordinator coordinator) {
     if (coordinator.entry(name) == null) {
       throw Errors.GROUP_ID_NOT_FOUND.exception();
     }
-    var group = coordinator.acquire(name, request.caller().user(), Errors.NON_EMPTY_GROUP);
-    Set<String> subscribed = new HashSet<>();
-    for (ClassicMember member : group.membership.members()) {
-      group.membership.topics(member).orElseThrow(Errors.NON_EMPTY_GROUP::exception).stream()
-          .filter(topic -> coordinator.state().topic(topic) != null)
-          .forEach(subscribed::add);
+    ClassicGroup membership = coordinator.get(name).membership;
+    if (membership.members().stream().anyMatch(each -> membership.topics(each).isEmpty())) {
+      throw Errors.NON_EMPTY_GROUP.exception(); // Its members are not consumers.
     }
-    if (group.usesConsumerProtocol()) {
-      requireNonNull(group.entry())
-          .members()
-          .values()
-          .forEach(each -> subscribed.addAll(each.subscription().topics()));
-    }
-    request.caller().audit("delete offsets of group " + request.data().groupId());
-    var response = new OffsetDeleteResponseData();
-    List<OffsetDeleteResponseTopic> topics = new ArrayList<>();
-    Writes writes = new Writes();
-    for (var topic : request.data().topics()) {
-      var results = new OffsetDeleteResponseTopic().setName(topic.name());
-      topics.add(results);
-      List<OffsetDeleteResponsePartition> partitions = new ArrayList<>();
-      for (var item : topic.partitions()) {
-        var result = new OffsetDeleteResponsePartition().setPartitionIndex(item.partitionIndex());
-        partitions.add(result);
-        PartitionKey partition = coordinator.resolve(topic.name(), item.partitionIndex());
-        if (!request.caller().authorize(Permission.TOPIC_READ, topic.name())) {
-          result.setErrorCode(Errors.TOPIC_AUTHORIZATION_FAILED.code());
-        } else if (partition == null) {
-          result.setErrorCode(Errors.UNKNOWN_TOPIC_OR_PARTITION.code());
-        } else if (subscribed.contains(topic.name())) {
-          result.setErrorCode(Errors.GROUP_SUBSCRIBED_TO_TOPIC.code());
-        } else {
-          writes.add(partition, Optional.empty(), result::setErrorCode);
-        }
+    request.caller().audit("delete offsets of group " + name);
+    return Futures.oneAtATime(
+            request.data().topics(), topic -> delete(request.caller(), name, topic))
+        .thenApply(
+            topics -> {
+              var response = new OffsetDeleteResponseData();
+              HashTables.fill(response.topics(), topics);
+              return response;
+            });
+  }
+
+  private CompletableFuture<OffsetDeleteResponseTopic> delete(
+      Caller caller, String group, OffsetDeleteRequestTopic topic) {
+    boolean allowed = caller.authorize(Permission.TOPIC_READ, topic.name());
+    List<OffsetDeleteResponsePartition> results = new ArrayList<>();
+    Set<PartitionKey> existing = new HashSet<>();
+    for (var item : topic.partitions()) {
+      var result = new OffsetDeleteResponsePartition().setPartitionIndex(item.partitionIndex());
+      results.add(result);
+      PartitionKey partition = coordinator.resolve(topic.name(), item.partitionIndex());
+      if (!allowed) {
+        result.setErrorCode(Errors.TOPIC_AUTHORIZATION_FAILED.code());
+      } else if (partition == null) {
+        result.setErrorCode(Errors.UNKNOWN_TOPIC_OR_PARTITION.code());
+      } else {
+        existing.add(partition);
       }
-      HashTables.fill(results.partitions(), partitions);
     }
-    HashTables.fill(response.topics(), topics);
-    return writes.applyTo(group.replicated).thenApply(done -> response);
+    TopicEntry entry = coordinator.state().topic(topic.name());
+    CompletableFuture<Errors> deleted =
+        entry == null || existing.isEmpty()
+            ? CompletableFuture.completedFuture(Errors.UNKNOWN_TOPIC_OR_PARTITION)
+            : coordinator.deleteOffsets(group, entry, existing);
+    return deleted.thenApply(
+        error -> {
+          results.stream()
+              .filter(each -> each.errorCode() == Errors.NONE.code())
+              .forEach(each -> each.setErrorCode(error.code()));
+          var response = new OffsetDeleteResponseTopic().setName(topic.name());
+          HashTables.fill(response.partitions(), results);
+          return response;
+        });
   }
 }

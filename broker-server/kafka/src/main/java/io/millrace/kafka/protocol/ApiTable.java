@@ -8,6 +8,7 @@ import org.apache.kafka.common.message.ApiVersionsResponseData;
 import org.apache.kafka.common.message.ApiVersionsResponseData.ApiVersion;
 import org.apache.kafka.common.protocol.ApiKeys;
 import org.apache.kafka.common.protocol.ApiMessage;
+import org.apache.kafka.common.protocol.Errors;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -51,6 +52,21 @@ public final class ApiTable {
     if (apis.putIfAbsent(key, new Api(versions, handler)) != null) {
       throw new IllegalArgumentException(key + " already has a handler");
     }
+  }
+
+  /**
+   * Adds an API that always fails, as it does in a Kafka broker without that feature. Clients such
+   * as franz-go take the first API that is missing for the age of the broker.
+   */
+  public void addRejected(
+      ApiKeys key, int minVersion, int maxVersion, Errors error, String reason) {
+    add(
+        key,
+        minVersion,
+        maxVersion,
+        request -> {
+          throw error.exception(reason);
+        });
   }
 
   /** Returns the handler, or null if the API or its version is not supported. */

@@ -70,6 +70,10 @@ public final class KafkaLogin {
     if (authorizer.enabled()) {
       apis.add(ApiKeys.SASL_HANDSHAKE, 0, 1, this::handshake);
       apis.add(ApiKeys.SASL_AUTHENTICATE, 0, 2, this::authenticate);
+    } else {
+      String reason = "This listener has no logins. Use PLAINTEXT or SSL";
+      apis.addRejected(ApiKeys.SASL_HANDSHAKE, 0, 1, Errors.ILLEGAL_SASL_STATE, reason);
+      apis.addRejected(ApiKeys.SASL_AUTHENTICATE, 0, 2, Errors.ILLEGAL_SASL_STATE, reason);
     }
   }
 

@@ -158,14 +158,21 @@ public final class ShareGroups implements CoordinatorRuntime.Coordinator {
 
   /** Throws unless the user has a permission on the group, and this broker is the coordinator. */
   void admit(Caller caller, Permission permission, String group) {
-    caller.require(permission, group);
-    if (!coordinating) {
-      throw Errors.NOT_COORDINATOR.exception();
-    }
+    admitAnyGroup(caller, permission, group);
     if (broker.metadata().state().groups().containsKey(group)) {
       throw Errors.GROUP_ID_NOT_FOUND.exception(
           "Group %s is not a share group, but a consumer group. Use another group.id, or delete it"
               .formatted(group));
+    }
+  }
+
+  /**
+   * Like {@link #admit}, for a request that any other kind of group answers with an empty result.
+   */
+  void admitAnyGroup(Caller caller, Permission permission, String group) {
+    caller.require(permission, group);
+    if (!coordinating) {
+      throw Errors.NOT_COORDINATOR.exception();
     }
   }
 

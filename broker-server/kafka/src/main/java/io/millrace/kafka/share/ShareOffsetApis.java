@@ -85,7 +85,7 @@ record ShareOffsetApis(
 
   private CompletableFuture<DescribeShareGroupOffsetsResponseGroup> describeGroup(
       Caller caller, DescribeShareGroupOffsetsRequestGroup group) {
-    groups.admit(caller, Permission.GROUP_DESCRIBE, group.groupId());
+    groups.admitAnyGroup(caller, Permission.GROUP_DESCRIBE, group.groupId());
     return Futures.oneAtATime(
             group.topics() == null ? allPartitions(caller, group.groupId()) : group.topics(),
             topic ->

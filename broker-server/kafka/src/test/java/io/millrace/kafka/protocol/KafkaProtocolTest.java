@@ -68,7 +68,9 @@ class KafkaProtocolTest {
   private final CompletableFuture<ApiMessage> result = new CompletableFuture<>();
 
   KafkaProtocolTest() {
-    for (ApiKeys key : EnumSet.complementOf(EnumSet.of(ApiKeys.API_VERSIONS))) {
+    var builtIn =
+        EnumSet.of(ApiKeys.API_VERSIONS, ApiKeys.SASL_HANDSHAKE, ApiKeys.SASL_AUTHENTICATE);
+    for (ApiKeys key : EnumSet.complementOf(builtIn)) {
       apis.add(key, 0, 5, request -> result);
     }
     // Loading the codec's classes allocates too.

@@ -46,6 +46,12 @@ public interface GroupAdmin {
    */
   CompletableFuture<Integer> delete(String group, boolean force);
 
+  /**
+   * Deletes a group's offsets in one topic, and returns the number of partitions that had one. The
+   * group may keep running. Fails with the code GROUP_ACTIVE if a member subscribes to the topic.
+   */
+  CompletableFuture<Integer> deleteOffsets(String group, String topic);
+
   /** The state of a group's membership. */
   enum State {
     /** The coordinator did not report the group. */

@@ -52,7 +52,7 @@ class ConfigReferenceTest {
 
             ## The settings that matter
 
-            `cluster up` and `broker configure` write a working file. These are the ones to review.
+            `cluster up` and `cluster configure` write a working file. These are the ones to review.
             """);
     List<ConfigKey<?>> keys = BrokerConfig.of(required(), 1 << 30, Extensions.settings()).keys();
     var byImportance =

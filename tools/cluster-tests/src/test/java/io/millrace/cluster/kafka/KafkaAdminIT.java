@@ -5,6 +5,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.millrace.client.MillraceClient;
 import io.millrace.client.admin.TopicChange;
+import io.millrace.client.admin.TopicSpec;
 import io.millrace.embedded.ClusterFixture;
 import io.millrace.embedded.EmbeddedCluster;
 import io.millrace.embedded.EmbeddedMillrace;
@@ -28,6 +29,7 @@ import org.apache.kafka.common.TopicCollection;
 import org.apache.kafka.common.TopicPartition;
 import org.apache.kafka.common.Uuid;
 import org.apache.kafka.common.config.ConfigResource;
+import org.apache.kafka.common.errors.DelegationTokenDisabledException;
 import org.apache.kafka.common.errors.InvalidConfigurationException;
 import org.apache.kafka.common.errors.InvalidPartitionsException;
 import org.apache.kafka.common.errors.InvalidReplicaAssignmentException;
@@ -181,9 +183,12 @@ class KafkaAdminIT {
         .all()
         .get();
     create(topic("defaulted")).get();
+    create(topic("reset").configs(Map.of("segment.ms", "5000"))).get();
+    cluster.client().admin().createTopic(TopicSpec.builder("native").build()).join();
     var unset = new AlterConfigOp(new ConfigEntry("segment.ms", null), OpType.DELETE);
     var older = new ConfigResource(ConfigResource.Type.TOPIC, "older");
-    admin.incrementalAlterConfigs(Map.of(older, List.of(unset))).all().get();
+    var reset = new ConfigResource(ConfigResource.Type.TOPIC, "reset");
+    admin.incrementalAlterConfigs(Map.of(older, List.of(unset), reset, List.of(unset))).all().get();
     assertThat(overrides("older")).isEmpty();
     assertThat(admin.listConfigResources().all().get()).contains(group, older);
     assertThat(nonDefaults(brokers)).isEqualTo(Map.of(roll.name(), roll.value()));
@@ -192,7 +197,14 @@ class KafkaAdminIT {
         .all()
         .get();
 
-    assertThat(overrides("defaulted")).isEqualTo(Map.of("segment.ms", roll.value()));
+    for (String name : List.of("defaulted", "reset", "native")) {
+      var topic = new ConfigResource(ConfigResource.Type.TOPIC, name);
+      admin.incrementalAlterConfigs(Map.of(topic, List.of(unset))).all().get();
+      ConfigEntry entry =
+          admin.describeConfigs(List.of(topic)).all().get().get(topic).get("segment.ms");
+      assertThat(entry.value()).as(name).isEqualTo(roll.value());
+      assertThat(entry.source()).isEqualTo(ConfigEntry.ConfigSource.DYNAMIC_DEFAULT_BROKER_CONFIG);
+    }
     assertThat(nonDefaults(brokers)).isEmpty();
     assertThat(nonDefaults(group)).isEqualTo(Map.of(session.name(), session.value()));
   }
@@ -265,7 +277,8 @@ class KafkaAdminIT {
     assertFails(
         create(new NewTopic("t", Map.of(0, List.of(7)))), InvalidReplicaAssignmentException.class);
     assertFails(
-        admin.describeDelegationToken().delegationTokens(), UnsupportedVersionException.class);
+        admin.describeDelegationToken().delegationTokens(), DelegationTokenDisabledException.class);
+    assertFails(admin.unregisterBroker(1).all(), UnsupportedVersionException.class);
   }
 
   @Test

@@ -125,6 +125,24 @@ class KafkaDifferentialIT {
     }
   }
 
+  static Stream<Arguments> groupMatrix() {
+    return KafkaGroupMatrix.KINDS.keySet().stream()
+        .sorted()
+        .flatMap(
+            kind ->
+                KafkaGroupMatrix.REQUESTS.keySet().stream()
+                    .sorted()
+                    .map(request -> Arguments.of(request, kind)));
+  }
+
+  /** Tools list all groups, and then ask about each, whatever its kind. */
+  @ParameterizedTest(name = "{0} of {1}")
+  @MethodSource("groupMatrix")
+  void answersForEveryKindOfGroupAsKafkaDoes(String request, String kind) throws Exception {
+    assertThat(KafkaGroupMatrix.errors(millrace, kind, request))
+        .isEqualTo(KafkaGroupMatrix.errors(kafka, kind, request));
+  }
+
   /** Each has its title in the documentation, and requests whose last response shows it. */
   static Stream<Arguments> differences() {
     long now = System.currentTimeMillis();

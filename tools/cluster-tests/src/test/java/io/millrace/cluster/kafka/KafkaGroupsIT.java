@@ -265,7 +265,7 @@ class KafkaGroupsIT {
                     each ->
                         each.name().equals(group)
                             && each.members() == 1
-                            && each.lagRecords() == RECORDS - 30));
+                            && each.lagRecords() == PARTITIONS * RECORDS - 30));
     GroupAdmin.Description description = groups.describe(group).get();
     assertThat(description.state()).isEqualTo(GroupAdmin.State.STABLE);
     assertThat(description.members().get(0).clientId()).isEqualTo("billing");

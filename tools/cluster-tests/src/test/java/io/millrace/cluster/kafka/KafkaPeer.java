@@ -131,7 +131,7 @@ final class KafkaPeer implements AutoCloseable {
     return versions.apiKeys().find(request.apiKey()).maxVersion();
   }
 
-  private AbstractResponse call(ApiMessage request) {
+  AbstractResponse call(ApiMessage request) {
     return socket.callUntilFinal(request, versionOf(request));
   }
 

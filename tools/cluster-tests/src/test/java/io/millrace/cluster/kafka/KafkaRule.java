@@ -108,6 +108,16 @@ public record KafkaRule(ApiMessage request, List<Acl> needs) {
   static final Set<ApiKeys> PUBLIC =
       Set.of(ApiKeys.API_VERSIONS, ApiKeys.SASL_HANDSHAKE, ApiKeys.SASL_AUTHENTICATE);
 
+  /** The APIs that fail for every user. */
+  static final Set<ApiKeys> REJECTED =
+      Set.of(
+          ApiKeys.CREATE_DELEGATION_TOKEN,
+          ApiKeys.RENEW_DELEGATION_TOKEN,
+          ApiKeys.EXPIRE_DELEGATION_TOKEN,
+          ApiKeys.DESCRIBE_DELEGATION_TOKEN,
+          ApiKeys.ALTER_REPLICA_LOG_DIRS,
+          ApiKeys.ALTER_CLIENT_QUOTAS);
+
   /** The APIs that any ACL on their resources allows. */
   static final Set<ApiKeys> DESCRIBING =
       Set.of(

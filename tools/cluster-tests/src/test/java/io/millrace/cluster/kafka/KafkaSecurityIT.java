@@ -116,7 +116,7 @@ class KafkaSecurityIT {
   static Stream<ApiKeys> advertisedApis() {
     return versions.apiKeys().stream()
         .map(api -> ApiKeys.forId(api.apiKey()))
-        .filter(api -> !KafkaRule.PUBLIC.contains(api));
+        .filter(api -> !KafkaRule.PUBLIC.contains(api) && !KafkaRule.REJECTED.contains(api));
   }
 
   @ParameterizedTest

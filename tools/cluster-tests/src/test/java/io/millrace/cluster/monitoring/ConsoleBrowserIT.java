@@ -108,10 +108,10 @@ class ConsoleBrowserIT {
       browser.awaitText(".notice", why);
       browser.awaitText(".story p", last + " steps down: it has lost contact with a majority");
       browser.screenshot("no-majority");
-      browser.awaitText("[role=status]", "No metadata leader");
+      browser.awaitText("[role=status]", "partitions? without a leader");
       browser.click("Overview");
       browser.awaitText(".cell.leaderless", "follower|candidate");
-      browser.awaitText(".notice", "metadata group has no leader.*" + why);
+      browser.awaitText(".notice", "cannot be read or written.*Bring back.*" + why);
       browser.click("metadata group");
       browser.awaitText(".story p", "Broker " + last + " (steps down|stops following)");
       browser.awaitText(".term", "term \\d");
@@ -563,7 +563,7 @@ class ConsoleBrowserIT {
       browser.awaitText("details[open] .block", "(?s)no mail server.*Thread.run");
       browser.screenshot("stack-trace");
       confirm("Redrive…", Map.of());
-      browser.awaitText("dialog .notice", "Redrove 1 of 1; 0 failed again");
+      browser.awaitText("dialog .notice", "Redrove 1 of 1; 1 processed");
       browser.awaitText(".heading", "0 open");
       browser.open(cluster.httpUrl(1) + "#events");
       browser.awaitText("td", "redrive of 1 of the 1 open dead letters");

@@ -19,6 +19,7 @@ import io.millrace.cluster.groups.ConsumerTestBase;
 import io.millrace.common.TopicPartition;
 import io.millrace.inspect.ClusterOperations;
 import io.millrace.inspect.GroupView;
+import io.millrace.inspect.LagTrends;
 import io.millrace.protocol.message.TopicChanges;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -204,7 +205,7 @@ class GrowthIT extends ConsumerTestBase {
 
   private List<String> why() {
     var details = ClusterOperations.of(client.admin()).describeGroup(group).join();
-    var view = GroupView.of(client, details, Duration.ZERO);
+    var view = GroupView.of(client, details, Duration.ZERO, new LagTrends());
     return view.partitions().stream().flatMap(each -> each.reasons().stream()).toList();
   }
 

@@ -21,7 +21,7 @@ public final class CommandContext {
       paramLabel = "FILE",
       scope = ScopeType.INHERIT,
       description =
-          "Properties file with tls.trust, auth.user and auth.password. Default:"
+          "Properties file with tls.trust, auth.user, auth.password and bootstrap.servers. Default:"
               + " $MILLRACE_CREDENTIALS, or the administrator of the cluster in --home")
   private Path credentials;
 
@@ -62,6 +62,20 @@ public final class CommandContext {
     return new ClusterHome(
         ClusterHome.locate(home, terminal.environment()),
         credentials != null || variable.isBlank() ? credentials : Path.of(variable));
+  }
+
+  /** Returns the home for a command that works only on a cluster that this machine has started. */
+  public ClusterHome localHome() {
+    if (!home().hasCluster() && new ConnectOptions().hasBootstrap(this)) {
+      throw new CommandException(
+          "this command manages the processes of a local cluster, and there is none in %s. For the brokers that you connect to, use the service manager or container runtime that runs them",
+          home().directory());
+    }
+    return home();
+  }
+
+  boolean hasCredentialsOption() {
+    return credentials != null;
   }
 
   boolean hasHomeOption() {

@@ -38,10 +38,10 @@ public final class ConnectOptions {
   private static final long NO_LISTENER_MILLIS = 5_000;
 
   @Option(
-      names = "--bootstrap",
+      names = {"-b", "--bootstrap"},
       paramLabel = "HOST:PORT,...",
       description =
-          "Bootstrap brokers. Default: the cluster in --home, $MILLRACE_BOOTSTRAP, the local cluster, or "
+          "Bootstrap brokers. Default: the cluster in --home or --credentials, $MILLRACE_BOOTSTRAP, the local cluster, or "
               + DEFAULT)
   private String bootstrap;
 
@@ -55,6 +55,8 @@ public final class ConnectOptions {
   /** The addresses at which the home's brokers were expected. Empty with bootstrap brokers. */
   private List<String> homeAddresses = List.of();
 
+  private boolean waitsUntilReady = true;
+
   /** Creates a mixin whose fields picocli sets. */
   public ConnectOptions() {}
 
@@ -64,12 +66,55 @@ public final class ConnectOptions {
     this.requestTimeout = Duration.ofSeconds(DEFAULT_TIMEOUT_SECONDS);
   }
 
-  /**
-   * Returns whether the user specified brokers, by option or environment variable. The option
-   * {@code --home} overrides the variable.
-   */
+  /** Returns options that do not wait for a broker which says that it is not ready. */
+  public static ConnectOptions forStatus(String bootstrap) {
+    var options = new ConnectOptions(bootstrap);
+    options.waitsUntilReady = false;
+    return options;
+  }
+
+  /** Returns whether the user specified brokers, rather than a local cluster. */
   public boolean hasBootstrap(CommandContext context) {
-    return bootstrap != null || (!context.hasHomeOption() && !variable(context).isBlank());
+    return specified(context).isPresent();
+  }
+
+  /** Addresses, and where the user has given them. */
+  private record Bootstrap(String addresses, String source) {}
+
+  /** An option takes precedence over an environment variable. */
+  private Optional<Bootstrap> specified(CommandContext context) {
+    if (bootstrap != null) {
+      return Optional.of(new Bootstrap(bootstrap, "--bootstrap"));
+    }
+    if (context.hasHomeOption()) {
+      return Optional.empty();
+    }
+    Optional<Bootstrap> variable =
+        Optional.of(new Bootstrap(variable(context), VARIABLE))
+            .filter(each -> !each.addresses.isBlank());
+    return context.hasCredentialsOption()
+        ? inCredentials(context.home()).or(() -> variable)
+        : variable.or(
+            () -> context.hasExplicitHome() ? Optional.empty() : inCredentials(context.home()));
+  }
+
+  /**
+   * Ignores a file that names the local cluster, of which the home knows more than its addresses.
+   */
+  private static Optional<Bootstrap> inCredentials(ClusterHome home) {
+    Path file = home.credentialsOrNull();
+    String addresses =
+        file == null ? "" : readCredentials(file).getProperty("bootstrap.servers", "");
+    if (addresses.isBlank()) {
+      return Optional.empty();
+    }
+    String source = "bootstrap.servers in " + file;
+    boolean isLocal =
+        home.hasCluster()
+            && ClusterFile.read(home.clusterFile())
+                .addresses()
+                .containsAll(parse(addresses, source));
+    return isLocal ? Optional.empty() : Optional.of(new Bootstrap(addresses, source));
   }
 
   public Duration requestTimeout() {
@@ -95,11 +140,10 @@ public final class ConnectOptions {
     ClientConfig.Builder config;
     Supplier<String> hint;
     Path credentials = context.home().credentialsOrNull();
-    if (hasBootstrap(context)) {
-      String source = bootstrap != null ? "--bootstrap" : VARIABLE;
-      config =
-          config(parse(bootstrap != null ? bootstrap : variable(context), source), credentials);
-      hint = () -> "check " + source;
+    Bootstrap specified = specified(context).orElse(null);
+    if (specified != null) {
+      config = config(parse(specified.addresses, specified.source), credentials);
+      hint = () -> "check " + specified.source;
     } else if (context.home().hasCluster()) {
       ClusterFile cluster = ClusterFile.read(context.home().clusterFile());
       homeAddresses = cluster.addresses();
@@ -121,6 +165,10 @@ public final class ConnectOptions {
       return client;
     } catch (UnreachableException e) {
       client.close();
+      if (e.reasons().values().stream().anyMatch(ConnectOptions::isNotReady)) {
+        throw new CommandException(
+            "NOT_READY: the cluster cannot be used yet: %s", new TreeMap<>(e.reasons()));
+      }
       throw new CommandException(
           otherCluster(context)
               .orElse(
@@ -198,12 +246,20 @@ public final class ConnectOptions {
           Duration.ofMillis(Math.min(requestTimeout.toMillis(), NO_LISTENER_MILLIS)));
     } catch (UnreachableException e) {
       long remaining = requestTimeout.toMillis() - NO_LISTENER_MILLIS;
-      if (remaining <= 0 || e.reasons().values().stream().allMatch(ConnectOptions::hasNoBroker)) {
+      if (remaining <= 0 || e.reasons().values().stream().allMatch(this::isFinal)) {
         throw e;
       }
       progress.step("waiting for %s", new TreeMap<>(e.reasons()));
       client.awaitConnected(Duration.ofMillis(remaining));
     }
+  }
+
+  private boolean isFinal(String reason) {
+    return hasNoBroker(reason) || (!waitsUntilReady && isNotReady(reason));
+  }
+
+  private static boolean isNotReady(String reason) {
+    return reason.contains(ErrorCode.NOT_READY.name());
   }
 
   private static boolean hasNoBroker(String reason) {

@@ -25,10 +25,14 @@ import java.time.Instant;
 import java.util.Set;
 import java.util.concurrent.CompletionException;
 import java.util.concurrent.ExecutionException;
+import java.util.stream.Collectors;
+import java.util.stream.Stream;
 import picocli.CommandLine;
 import picocli.CommandLine.IExecutionExceptionHandler;
 import picocli.CommandLine.IParameterExceptionHandler;
+import picocli.CommandLine.Model.ArgSpec;
 import picocli.CommandLine.Model.CommandSpec;
+import picocli.CommandLine.Model.OptionSpec;
 import picocli.CommandLine.ParameterException;
 import picocli.CommandLine.ParseResult;
 import picocli.CommandLine.UnmatchedArgumentException;
@@ -58,11 +62,33 @@ public final class ErrorReporter implements IExecutionExceptionHandler, IParamet
       message +=
           EditDistance.likelyMeant(typed, names)
               .map(name -> "; did you mean " + name + "?")
-              .orElse("");
+              .orElse(".");
+      message += validWords(command, typed.startsWith("-"));
     } else if (requireNonNull(message).equals("Missing required subcommand")) {
-      message += ": " + String.join(", ", e.getCommandLine().getSubcommands().keySet());
+      message += ": " + subcommandsOf(e.getCommandLine().getCommandSpec());
     }
     return usageError(message, e.getCommandLine().getCommandSpec().qualifiedName());
+  }
+
+  private static String validWords(CommandSpec command, boolean isOption) {
+    if (isOption || command.subcommands().isEmpty()) {
+      Stream<String> arguments = command.positionalParameters().stream().map(ArgSpec::paramLabel);
+      Stream<String> options =
+          command.options().stream()
+              .filter(each -> !each.hidden())
+              .map(OptionSpec::longestName)
+              .sorted();
+      return " It takes: " + Stream.concat(arguments, options).collect(Collectors.joining(", "));
+    }
+    return " The commands are: " + subcommandsOf(command);
+  }
+
+  /** Leaves out the aliases. */
+  private static String subcommandsOf(CommandSpec command) {
+    return command.subcommands().values().stream()
+        .map(CommandLine::getCommandName)
+        .distinct()
+        .collect(Collectors.joining(", "));
   }
 
   @Override
@@ -91,7 +117,7 @@ public final class ErrorReporter implements IExecutionExceptionHandler, IParamet
 
   private void print(String message) {
     terminal.out().flush();
-    terminal.err().println("millrace: " + message.replaceAll("\\p{Cntrl}+", " "));
+    terminal.err().println("millrace: " + message.replaceAll("\\p{Cc}+", " "));
   }
 
   private String describe(Throwable error, String command) {
@@ -111,7 +137,11 @@ public final class ErrorReporter implements IExecutionExceptionHandler, IParamet
       return "no such file: " + e.getFile();
     }
     if (error instanceof AccessDeniedException e) {
-      return "access denied: " + e.getFile() + "; check its owner and permissions";
+      return "access denied: "
+          + e.getFile()
+          + "; this process runs as user "
+          + System.getProperty("user.name")
+          + ", so check the owner and permissions";
     }
     if (error instanceof FileAlreadyExistsException e) {
       return e.getFile() + " already exists";

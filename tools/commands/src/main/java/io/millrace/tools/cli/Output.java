@@ -106,7 +106,7 @@ public final class Output {
         case plain -> out.println(String.join("\t", values.stream().map(Output::text).toList()));
         case json -> {
           out.print(count == 0 ? "[\n" : ",\n");
-          out.print(JSON.toJson(object(tableRows.columns(), values)).indent(2).stripTrailing());
+          out.print(toJson(JSON, object(tableRows.columns(), values)).indent(2).stripTrailing());
         }
       }
       count++;
@@ -135,7 +135,9 @@ public final class Output {
   /**
    * Control characters are escaped, so that a cell cannot break the layout or control the terminal.
    */
-  private static final Pattern CONTROL_CHARACTER = Pattern.compile("\\p{Cntrl}");
+  private static final Pattern CONTROL_CHARACTER = Pattern.compile("\\p{Cc}");
+
+  private static final Pattern CONTROL_IN_MESSAGE = Pattern.compile("[\\p{Cc}&&[^\\n\\t]]");
 
   /** A benchmark's measurement below this keeps its digits, so that runs can be compared. */
   private static final double MAX_PRECISE_MILLIS = 10_000;
@@ -179,7 +181,7 @@ public final class Output {
         var object = new LinkedHashMap<String, Object>();
         fields.forEach(
             (name, value) -> object.put(name, value instanceof Rows rows ? objects(rows) : value));
-        out.println(JSON.toJson(object));
+        out.println(toJson(JSON, object));
       }
       case plain ->
           fields.forEach(
@@ -198,7 +200,7 @@ public final class Output {
   /** Prints a message in table format only, so that scripts never see it. */
   public void message(String text) {
     if (format == Format.table) {
-      out.println(text);
+      out.println(printable(text));
       out.flush();
     }
   }
@@ -226,7 +228,14 @@ public final class Output {
 
   /** Formats an object as a single line of JSON. */
   public static String jsonLine(Map<String, Object> object) {
-    return JSON_LINE.toJson(object);
+    return toJson(JSON_LINE, object);
+  }
+
+  /** Also escapes the control characters above the space, which Gson leaves as they are. */
+  public static String toJson(Gson gson, Object value) {
+    return CONTROL_IN_MESSAGE
+        .matcher(gson.toJson(value))
+        .replaceAll(control -> String.format("\\\\u%04x", (int) control.group().charAt(0)));
   }
 
   /**
@@ -341,12 +350,7 @@ public final class Output {
     if (millis instanceof Double measured && measured < MAX_PRECISE_MILLIS) {
       return text(measured) + " ms";
     }
-    Duration time = Duration.ofMillis(millis.longValue());
-    String text =
-        time.toDays() > 0
-            ? time.toDays() + " d " + time.toHoursPart() + " h"
-            : Formats.duration(time);
-    return text.replaceFirst(" 0 (h|min|s)$", "");
+    return Formats.millis(millis.longValue()).replaceFirst(" 0 (min|s)$", "");
   }
 
   private static String text(Object value) {
@@ -364,6 +368,13 @@ public final class Output {
       return String.format(Locale.ROOT, "%.2f", ((Number) value).doubleValue());
     }
     return CONTROL_CHARACTER.matcher(value.toString()).replaceAll(Output::escaped);
+  }
+
+  /**
+   * Escapes the control characters of a message, which may quote a record, but keeps its layout.
+   */
+  public static String printable(String message) {
+    return CONTROL_IN_MESSAGE.matcher(message).replaceAll(Output::escaped);
   }
 
   private static String escaped(MatchResult control) {

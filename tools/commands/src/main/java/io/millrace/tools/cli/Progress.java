@@ -36,10 +36,11 @@ public final class Progress {
     show(String.format(Locale.ROOT, format, arguments));
   }
 
-  public void show(String text) {
+  public void show(String message) {
     if (quiet) {
       return;
     }
+    String text = Output.printable(message);
     lastNanos = System.nanoTime();
     if (overwrite) {
       err.print("\r" + text + " ".repeat(Math.max(0, width - text.length())));
@@ -60,7 +61,7 @@ public final class Progress {
       return;
     }
     clear();
-    err.println(text);
+    err.println(Output.printable(text));
     lastNanos = System.nanoTime();
   }
 

@@ -40,6 +40,11 @@ public record Terminal(
     return in == System.in && System.console() != null;
   }
 
+  /** Returns whether standard output is a terminal, which only the launcher can tell. */
+  public boolean outIsTerminal() {
+    return "1".equals(environment.get("MILLRACE_STDOUT_TERMINAL"));
+  }
+
   /** Prompts for a new password, or reads the first line of redirected input. */
   public String readNewPassword(String user) throws IOException {
     String password;

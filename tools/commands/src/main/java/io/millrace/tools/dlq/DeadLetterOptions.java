@@ -16,11 +16,14 @@ final class DeadLetterOptions {
   @Parameters(paramLabel = "TOPIC", description = "Dead-letter topic, named TOPIC.GROUP.dlq.")
   private String topic;
 
-  @Option(names = "--key", paramLabel = "KEY", description = "Select only records with this key.")
+  @Option(
+      names = {"-k", "--key"},
+      paramLabel = "KEY",
+      description = "Select only records with this key.")
   private String key;
 
   @Option(
-      names = "--count",
+      names = {"-n", "--count"},
       paramLabel = "N",
       description =
           "Maximum number of records, oldest first in each partition. Default: all, or 20 for"

@@ -9,6 +9,7 @@ import picocli.CommandLine.Command;
 /** {@code millrace dlq list}. */
 @Command(
     name = "list",
+    aliases = "ls",
     description = "List dead-letter topics. Open records have not been redriven or purged.")
 final class DlqListCommand extends ClientCommand {
 

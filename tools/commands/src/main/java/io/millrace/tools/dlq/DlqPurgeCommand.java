@@ -41,12 +41,13 @@ final class DlqPurgeCommand extends ClientCommand {
     }
 
     if (all) {
+      letters.marker().requireUnclaimed(); // Making a claim would need room on the disk.
       for (TopicPartition tp : letters.partitions()) {
         // Use the snapshot's end offset, so that newer dead letters survive.
         await(admin().deleteRecords(tp, letters.end(tp)));
       }
     } else {
-      letters.marker().store();
+      letters.marker().claim().close();
     }
     Map<String, Object> fields = new LinkedHashMap<>();
     fields.put("topic", topic);

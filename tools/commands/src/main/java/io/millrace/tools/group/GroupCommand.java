@@ -3,18 +3,25 @@ package io.millrace.tools.group;
 import static java.util.Objects.requireNonNull;
 
 import io.millrace.client.admin.GroupAdmin;
+import io.millrace.common.TopicPartition;
 import io.millrace.inspect.DeadLetterTopics;
 import io.millrace.inspect.Formats;
 import io.millrace.inspect.GroupView;
+import io.millrace.inspect.LagTrends;
 import io.millrace.tools.cli.ClientCommand;
+import io.millrace.tools.cli.CommandException;
 import io.millrace.tools.cli.Deletion;
 import io.millrace.tools.cli.DryRun;
 import io.millrace.tools.cli.Output.Rows;
 import io.millrace.tools.cli.Plan;
+import io.millrace.tools.cli.UsageException;
+import io.millrace.tools.topic.Topics;
 import java.time.Duration;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.TreeMap;
+import java.util.function.Predicate;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Option;
@@ -42,7 +49,10 @@ public final class GroupCommand {
     };
   }
 
-  @Command(name = "list", description = "List consumer groups with their member counts and lag.")
+  @Command(
+      name = "list",
+      aliases = "ls",
+      description = "List consumer groups with their member counts and lag.")
   static final class ListGroups extends ClientCommand {
 
     @Override
@@ -80,6 +90,7 @@ public final class GroupCommand {
 
   @Command(
       name = "describe",
+      aliases = "info",
       description = "Show a group's members, committed offsets, claims and lag.")
   static final class Describe extends ClientCommand {
 
@@ -89,7 +100,8 @@ public final class GroupCommand {
     @Override
     protected void run() throws InterruptedException {
       GroupView view =
-          GroupView.of(client(), await(operations().describeGroup(group)), Duration.ZERO);
+          GroupView.of(
+              client(), await(operations().describeGroup(group)), Duration.ZERO, new LagTrends());
       Map<String, Object> fields = new LinkedHashMap<>();
       fields.put("group", group);
       fields.put("state", phase(view.state()));
@@ -110,6 +122,7 @@ public final class GroupCommand {
 
   @Command(
       name = "delete",
+      aliases = "rm",
       description = {
         "Delete a consumer group and its committed offsets.",
         "Fails if the group has members, unless --force is given."
@@ -127,6 +140,55 @@ public final class GroupCommand {
         paramLabel = "TIME",
         description = "Delete all groups without members or commits for this long, such as 30d.")
     private Duration idle;
+
+    @Option(
+        names = {"-t", "--topic"},
+        paramLabel = "TOPIC",
+        description = "Delete only the offsets in this topic. The group may keep reading others.")
+    private String topic;
+
+    private void deleteTopicOffsets(String group) throws InterruptedException {
+      Topics.existing(admin(), topic, requestTimeout());
+      var plan = new Plan();
+      GroupAdmin.Description description = await(admin().groups().describe(group));
+      for (GroupAdmin.Member member : description.members()) {
+        if (member.assignment().stream().anyMatch(each -> each.topic().equals(topic))) {
+          throw new CommandException(
+              "a member of group %s reads topic %s; stop it or change its subscription",
+              group, topic);
+        }
+      }
+      planOffsets(plan, description, each -> each.topic().equals(topic));
+      if (description.members().isEmpty()) {
+        progress()
+            .step(
+                "If the group's last subscription has %s, it would read all of it again, and that counts as lag until it starts with another subscription.",
+                topic);
+      }
+      if (!dryRun.stops(context, plan)) {
+        int partitions = await(admin().groups().deleteOffsets(group, topic));
+        output()
+            .fields(
+                new TreeMap<>(Map.of("group", group, "topic", topic, "partitions", partitions)));
+      }
+    }
+
+    private void planOffsets(
+        Plan plan, GroupAdmin.Description group, Predicate<TopicPartition> selected) {
+      group
+          .partitions()
+          .forEach(
+              (each, lag) -> {
+                if (selected.test(each)) {
+                  plan.add(
+                      group.group(),
+                      "offset in " + Formats.partition(each),
+                      lag.committed().offset(),
+                      null);
+                }
+              });
+      group.errors().forEach(progress()::step);
+    }
 
     private void deleteSelected() throws InterruptedException {
       // The listing omits unavailable partitions, so each deletion checks the idle time again.
@@ -161,6 +223,13 @@ public final class GroupCommand {
 
     @Override
     protected void run() throws InterruptedException {
+      if (topic != null) {
+        if (idle != null || force || deletion.isByPrefix()) {
+          throw new UsageException("--topic cannot be used with --idle, --force or --prefix");
+        }
+        deleteTopicOffsets(deletion.name());
+        return;
+      }
       if (idle != null) {
         deletion.checkSelectedBy("--idle");
       }
@@ -175,16 +244,7 @@ public final class GroupCommand {
       int members = description.members().size();
       var plan = new Plan();
       planMembers(plan, group, members);
-      description
-          .partitions()
-          .forEach(
-              (each, lag) ->
-                  plan.add(
-                      group,
-                      "offset in " + Formats.partition(each),
-                      lag.committed().offset(),
-                      null));
-      description.errors().forEach(progress()::step);
+      planOffsets(plan, description, each -> true);
       if (dryRun.stops(context, plan)) {
         return;
       }

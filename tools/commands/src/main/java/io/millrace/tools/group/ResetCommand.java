@@ -44,7 +44,7 @@ final class ResetCommand extends ClientCommand {
   private String group;
 
   @Option(
-      names = "--topic",
+      names = {"-t", "--topic"},
       required = true,
       paramLabel = "TOPIC[/P]",
       description = "Topic whose offsets are reset, or one partition, which --to-offset requires.")

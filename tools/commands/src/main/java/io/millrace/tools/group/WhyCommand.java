@@ -4,6 +4,7 @@ import io.millrace.client.consumer.ConsumerConfig;
 import io.millrace.inspect.DeadLetters;
 import io.millrace.inspect.Formats;
 import io.millrace.inspect.GroupView;
+import io.millrace.inspect.LagTrends;
 import io.millrace.tools.cli.ClientCommand;
 import io.millrace.tools.cli.Output.Rows;
 import java.util.List;
@@ -24,8 +25,13 @@ final class WhyCommand extends ClientCommand {
 
   @Override
   protected void run() throws InterruptedException {
-    GroupView view =
-        GroupView.of(client(), await(operations().describeGroup(group)), requestTimeout());
+    var trends = new LagTrends();
+    GroupView view = diagnose(trends);
+    if (view.partitions().stream().anyMatch(each -> each.reasons().contains(LagTrends.MEASURING))) {
+      progress().step("measuring the rates for " + Formats.duration(LagTrends.MEASURING_TIME));
+      Thread.sleep(LagTrends.MEASURING_TIME.toMillis());
+      view = diagnose(trends);
+    }
     var rows = Rows.of("topic", "partition", "lagRecords", "reason");
     for (GroupView.Partition each : view.partitions()) {
       rows.add(
@@ -40,6 +46,11 @@ final class WhyCommand extends ClientCommand {
     output().rows(rows);
     printDeadLetters(view.partitions());
     failIfIncomplete(view.errors());
+  }
+
+  private GroupView diagnose(LagTrends trends) throws InterruptedException {
+    return GroupView.of(
+        client(), await(operations().describeGroup(group)), requestTimeout(), trends);
   }
 
   /** Dead letters count as processed, so the lag does not include them. */

@@ -197,7 +197,7 @@ public final class ClusterCommand extends BaseCommand {
   }
 
   private LocalCluster cluster() {
-    return LocalCluster.open(context.home());
+    return LocalCluster.open(context.localHome());
   }
 
   private void report(int id, String state, String next) {

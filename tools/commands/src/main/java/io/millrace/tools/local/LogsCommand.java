@@ -56,7 +56,7 @@ final class LogsCommand extends Subcommand {
   @Override
   protected void run() throws IOException, InterruptedException {
     Quantities.requireAtLeast("--last", last, 0);
-    ClusterFile cluster = LocalCluster.open(context.home()).file();
+    ClusterFile cluster = LocalCluster.open(context.localHome()).file();
     List<Tail> tails = new ArrayList<>();
     for (int id : new TreeSet<>(brokers.isEmpty() ? cluster.ids() : brokers)) {
       tails.add(new Tail(cluster.member(id).id(), context.home().logFile(id)));

@@ -35,6 +35,7 @@ import picocli.CommandLine.Option;
 /** {@code millrace cluster status}. */
 @Command(
     name = "status",
+    aliases = "info",
     description = {
       "Show the health of brokers and partitions, reached limits and injected network faults.",
       "Warns of certificates that expire within 30 days.",
@@ -47,10 +48,10 @@ final class StatusCommand extends Subcommand {
   private static final int MAX_ROWS = 40;
 
   @Option(
-      names = "--bootstrap",
+      names = {"-b", "--bootstrap"},
       paramLabel = "HOST:PORT,...",
       description =
-          "Bootstrap brokers. Default: the cluster in --home, $MILLRACE_BOOTSTRAP or the local cluster")
+          "Bootstrap brokers. Default: the cluster in --home or --credentials, $MILLRACE_BOOTSTRAP or the local cluster")
   private String bootstrap;
 
   @Option(names = "--all", description = "List all partitions, even more than " + MAX_ROWS + ".")
@@ -58,7 +59,7 @@ final class StatusCommand extends Subcommand {
 
   @Override
   protected void run() throws IOException, InterruptedException {
-    var connect = new ConnectOptions(bootstrap);
+    var connect = ConnectOptions.forStatus(bootstrap);
     ClusterHealth view = connect.hasBootstrap(context) ? probeRemote(connect) : probeLocal(connect);
     print(view, output(), all);
     if (!view.problems().isEmpty() && !connect.hasBootstrap(context)) {
@@ -128,6 +129,7 @@ final class StatusCommand extends Subcommand {
     if (!view.acceptedLosses().isEmpty()) {
       fields.put("possibleLosses", lossRows(view));
     }
+    view.outage().ifPresent(text -> output.message(text + "\n"));
     output.fields(fields);
     if (output.isTable() && !rackMajorities.isEmpty()) {
       output.message(
@@ -154,6 +156,7 @@ final class StatusCommand extends Subcommand {
             "leads",
             "version",
             "rack",
+            "kafkaAddress",
             "note");
     Map<Integer, Long> leaders = countLeaders(view.groups());
     for (ClusterHealth.Broker broker : view.brokers()) {
@@ -169,6 +172,7 @@ final class StatusCommand extends Subcommand {
           status.isEmpty() ? null : leaders.getOrDefault(broker.id(), 0L),
           view.version(broker.id()),
           view.rack(broker.id()),
+          view.kafkaAddress(broker.id()),
           view.problem(broker).orElse(null));
     }
     return rows;

@@ -51,7 +51,10 @@ final class DumpCommand extends Subcommand {
   @Option(names = "--from-offset", paramLabel = "N", description = "Start at this offset's batch.")
   private long fromOffset;
 
-  @Option(names = "--count", paramLabel = "N", description = "Print at most N batches.")
+  @Option(
+      names = {"-n", "--count"},
+      paramLabel = "N",
+      description = "Print at most N batches.")
   private long limit = Long.MAX_VALUE;
 
   @SuppressWarnings("NullAway.Init") // Set by run.

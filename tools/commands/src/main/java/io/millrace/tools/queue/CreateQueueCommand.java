@@ -29,7 +29,7 @@ final class CreateQueueCommand extends ClientCommand {
   private String name;
 
   @Option(
-      names = "--topic",
+      names = {"-t", "--topic"},
       paramLabel = "TOPIC",
       required = true,
       description = "Topic to consume.")
@@ -94,6 +94,12 @@ final class CreateQueueCommand extends ClientCommand {
 
   @Mixin private FilterOptions filters;
 
+  @Option(
+      names = "--if-not-exists",
+      description =
+          "Keep an existing queue as it is. Fails only if it has another topic, order or filter.")
+  private boolean ifNotExists;
+
   @Override
   protected void run() throws InterruptedException {
     if (maxBackoff == null) {
@@ -113,7 +119,11 @@ final class CreateQueueCommand extends ClientCommand {
     for (QueueSpec.Filter filter : filters.appliedTo(List.of())) {
       spec.filterHeader(filter.header(), filter.patterns().toArray(String[]::new));
     }
-    QueueAdmin.Description created = await(admin().queues().create(spec.build()));
+    QueueAdmin.Description created =
+        await(
+            ifNotExists
+                ? admin().declareQueue(spec.build())
+                : admin().queues().create(spec.build()));
     output().fields(QueueFields.settings(created.spec()));
     failIfIncomplete(created.errors());
   }

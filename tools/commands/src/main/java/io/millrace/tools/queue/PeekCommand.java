@@ -25,7 +25,7 @@ final class PeekCommand extends ClientCommand {
   private String name;
 
   @Option(
-      names = "--count",
+      names = {"-n", "--count"},
       paramLabel = "N",
       description = "Number of records, at most " + QueueAdmin.MAX_PEEK + ". Default: 10")
   private int count = 10;

@@ -43,7 +43,7 @@ import picocli.CommandLine.Parameters;
 public final class QueueCommand {
   private static final String UNFINISHED = "unfinished records of the queue";
 
-  @Command(name = "list", description = "List queues with their record counts.")
+  @Command(name = "list", aliases = "ls", description = "List queues with their record counts.")
   static final class ListQueues extends ClientCommand {
     @Override
     protected void run() throws InterruptedException {
@@ -69,6 +69,7 @@ public final class QueueCommand {
 
   @Command(
       name = "describe",
+      aliases = "info",
       description = {
         "Show a queue's settings and its records by state.",
         "Blocked records wait for an earlier record with their key. Dead records have failed and are"
@@ -169,7 +170,10 @@ public final class QueueCommand {
     }
   }
 
-  @Command(name = "delete", description = "Delete a queue. Its topic and dead letters are kept.")
+  @Command(
+      name = "delete",
+      aliases = "rm",
+      description = "Delete a queue. Its topic and dead letters are kept.")
   static final class Delete extends ClientCommand {
     @Mixin private Deletion deletion;
     @Mixin private DryRun dryRun;

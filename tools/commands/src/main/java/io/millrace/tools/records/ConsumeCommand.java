@@ -4,12 +4,14 @@ import static java.util.Objects.requireNonNull;
 
 import io.millrace.client.admin.Admin;
 import io.millrace.client.admin.OffsetSpec;
+import io.millrace.client.admin.QueueAdmin;
 import io.millrace.client.admin.QueueSpec;
 import io.millrace.client.admin.TopicDescription;
 import io.millrace.client.consumer.AckMode;
 import io.millrace.client.consumer.ConsumerConfig;
 import io.millrace.client.consumer.Prefetch;
 import io.millrace.client.consumer.ReaderConfig;
+import io.millrace.common.MillraceException;
 import io.millrace.common.TopicPartition;
 import io.millrace.inspect.Formats;
 import io.millrace.inspect.LastRecords;
@@ -19,6 +21,7 @@ import io.millrace.tools.cli.CommandException;
 import io.millrace.tools.cli.Output;
 import io.millrace.tools.cli.PartitionSelection;
 import io.millrace.tools.cli.Quantities;
+import io.millrace.tools.cli.Threads;
 import io.millrace.tools.cli.UsageException;
 import io.millrace.tools.topic.Topics;
 import java.io.IOException;
@@ -52,8 +55,11 @@ public final class ConsumeCommand extends ClientCommand {
       description = "Topic, or partitions such as orders/0 or orders/0,2.")
   private String argument;
 
+  @Option(names = "-p", paramLabel = "P", description = "The same as TOPIC/P.")
+  private String partitionOption;
+
   @Option(
-      names = "--from",
+      names = {"-o", "--from"},
       paramLabel = "START",
       description =
           "earliest, latest, an offset, an age (15m), a time (2026-01-31T08:00:00Z), a date"
@@ -67,13 +73,22 @@ public final class ConsumeCommand extends ClientCommand {
       description = "Start with the N newest records, counted over all selected partitions.")
   private Long last;
 
-  @Option(names = "--count", paramLabel = "N", description = "Stop after N records.")
+  @Option(
+      names = {"-n", "--count"},
+      paramLabel = "N",
+      description = "Stop after N records.")
   private Long max;
 
   @Option(
       names = {"-f", "--follow"},
       description = "Keep waiting for new records.")
   private boolean follow;
+
+  @Option(
+      names = {"-e", "--until-end"},
+      description =
+          "Stop once the records that exist now are done, also with --group or --queue. Jobs that are delayed or wait for a retry stay in the queue.")
+  private boolean untilEnd;
 
   @Option(
       names = "--timeout",
@@ -120,13 +135,18 @@ public final class ConsumeCommand extends ClientCommand {
 
   @Override
   protected void run() throws IOException, InterruptedException {
-    PartitionSelection selected = PartitionSelection.parse(argument);
+    PartitionSelection selected =
+        PartitionSelection.parse(
+            partitionOption == null ? argument : argument + "/" + partitionOption);
     topic = selected.name();
     partitions = selected.partitions();
     Quantities.requireAtLeast("--count", max, 1L);
     Quantities.requireAtLeast("--last", last, 1L);
     if (last != null && (from != null || group != null)) {
       throw new UsageException("--last cannot be used with --from, --group or --queue");
+    }
+    if (untilEnd && (follow || (group != null && !group.acknowledges()))) {
+      throw new UsageException("--until-end cannot be used with --follow or --ack none");
     }
     StartPoint start = StartPoint.parse(from == null ? "earliest" : from, ZoneId.systemDefault());
     if (format == null) {
@@ -136,6 +156,9 @@ public final class ConsumeCommand extends ClientCommand {
       timeout = follow || group != null ? Duration.ZERO : requestTimeout();
     }
     var recordFormat = new RecordFormat(format, keySeparator, delimiter, nullMarker);
+    if (context.terminal().outIsTerminal()) {
+      recordFormat.escapeControlCharacters();
+    }
     if (group == null) {
       read(start, recordFormat);
       return;
@@ -145,11 +168,58 @@ public final class ConsumeCommand extends ClientCommand {
         new PrintingHandler.Behaviour(
             group.workNanos(), group.failureProbability(), max == null ? 0 : max, timeout);
     var handler = new PrintingHandler(recordFormat, context.terminal().out(), behaviour);
+    if (untilEnd) {
+      var all = Offsets.partitions(Topics.existing(admin(), topic, requestTimeout()));
+      var ends = Offsets.list(client(), all, OffsetSpec.latest());
+      Threads.start("millrace-until-end", () -> stopAt(ends, handler));
+    }
     if (group.queue() == null) {
       consumeInGroup(start, handler);
     } else {
       consumeQueue(handler);
     }
+  }
+
+  /** Asks the brokers, because other consumers may be doing some of the records. */
+  private Void stopAt(Map<TopicPartition, Long> ends, PrintingHandler handler)
+      throws InterruptedException {
+    while (!handler.awaitStop()) {
+      try {
+        if (group.queue() == null ? hasGroupReached(ends) : hasQueueReached(ends)) {
+          handler.stop();
+        }
+      } catch (MillraceException e) {
+        if (!handler.isStopped()) {
+          handler.fail(e);
+        }
+      }
+    }
+    return null;
+  }
+
+  /** Without lag, only aborted records can be left. */
+  private boolean hasGroupReached(Map<TopicPartition, Long> ends) throws InterruptedException {
+    var states = await(operations().groupOffsets(group.group(), List.copyOf(ends.keySet())));
+    return states.entrySet().stream()
+        .allMatch(
+            each ->
+                each.getValue().getCommitted()
+                    && (each.getValue().getLagRecords() == 0
+                        || each.getValue().getOffset() >= requireNonNull(ends.get(each.getKey()))));
+  }
+
+  /** Does not wait for jobs that are delayed. */
+  private boolean hasQueueReached(Map<TopicPartition, Long> ends) throws InterruptedException {
+    QueueAdmin.Description queue = await(admin().queues().describe(group.queue()));
+    for (QueueAdmin.PartitionStatus each : queue.partitions()) {
+      long end = ends.getOrDefault(new TopicPartition(topic, each.partition()), 0L);
+      QueueAdmin.Counts counts = each.counts();
+      if (each.firstUnfinishedOffset() < end
+          && counts.ready() + counts.inFlight() + counts.unindexed() > 0) {
+        return false;
+      }
+    }
+    return queue.errors().isEmpty();
   }
 
   private void consumeQueue(PrintingHandler handler) throws InterruptedException {
@@ -164,6 +234,10 @@ public final class ConsumeCommand extends ClientCommand {
     }
     context.onSignal(handler::stop, SIGNAL_GRACE);
     new QueueConsumeRun(handler, outages, progress()).run(client(), group.queueConfig());
+    if (untilEnd) {
+      long left = await(admin().queues().describe(group.queue())).counts().unfinished();
+      progress().step(Formats.count(left, "job") + " left in the queue");
+    }
   }
 
   private void consumeInGroup(StartPoint start, PrintingHandler handler)

@@ -20,7 +20,7 @@ final class GroupOptions {
   }
 
   @Option(
-      names = "--group",
+      names = {"-g", "--group"},
       paramLabel = "NAME",
       description = "Join this consumer group and commit offsets. Implies --follow.")
   private String group;
@@ -65,6 +65,15 @@ final class GroupOptions {
 
   double failureProbability() {
     return failPercent / 100;
+  }
+
+  boolean acknowledges() {
+    return ack != Ack.none;
+  }
+
+  /** Returns the consumer group's name, or null for a queue. */
+  String group() {
+    return group;
   }
 
   /** Returns the queue's name, or null for a consumer group. */

@@ -48,7 +48,10 @@ final class InputOptions {
       description = "Separator between key and value, such as '\\t'. Default: no keys")
   private String keySeparator;
 
-  @Option(names = "--key", paramLabel = "KEY", description = "Use this key for all records.")
+  @Option(
+      names = {"-k", "--key"},
+      paramLabel = "KEY",
+      description = "Use this key for all records.")
   private String key;
 
   @Option(

@@ -67,7 +67,7 @@ final class JsonRecords {
     if (!headers.isEmpty()) {
       object.add("headers", headers);
     }
-    return JSON.toJson(object).getBytes(UTF_8);
+    return Output.toJson(JSON, object).getBytes(UTF_8);
   }
 
   /**

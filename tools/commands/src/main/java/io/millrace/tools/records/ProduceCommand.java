@@ -39,6 +39,9 @@ public final class ProduceCommand extends ClientCommand {
       description = "Topic, or one partition. By default the key chooses it.")
   private String argument;
 
+  @Option(names = "-p", paramLabel = "P", description = "The same as TOPIC/P.")
+  private String partitionOption;
+
   @Option(names = "--file", paramLabel = "FILE", description = "Input file. Default: stdin")
   private Path file;
 
@@ -47,7 +50,9 @@ public final class ProduceCommand extends ClientCommand {
 
   @Override
   protected void run() throws IOException, InterruptedException {
-    PartitionSelection selected = PartitionSelection.parse(argument);
+    PartitionSelection selected =
+        PartitionSelection.parse(
+            partitionOption == null ? argument : argument + "/" + partitionOption);
     String topic = selected.name();
     Integer partition = selected.partitionOrNull();
     Quantities.requireAtLeast("--rate", rate, 0.0);

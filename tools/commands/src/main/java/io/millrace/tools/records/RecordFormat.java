@@ -4,6 +4,7 @@ import static java.nio.charset.StandardCharsets.UTF_8;
 
 import io.millrace.client.consumer.ConsumerRecord;
 import io.millrace.common.Header;
+import io.millrace.tools.cli.Output;
 import io.millrace.tools.cli.Quantities;
 import io.millrace.tools.cli.UsageException;
 import java.io.IOException;
@@ -26,6 +27,7 @@ final class RecordFormat {
   private final List<Part> parts = new ArrayList<>();
   private final String nullMarker;
   private final boolean json;
+  private boolean escapes;
 
   /**
    * Parses a format. All arguments but {@code nullMarker} may contain escapes such as {@code \t}.
@@ -53,8 +55,14 @@ final class RecordFormat {
     }
     for (Part part : parts) {
       byte[] bytes = part.apply(record);
-      out.write(bytes == null ? bytes(nullMarker) : bytes);
+      byte[] text = bytes == null ? bytes(nullMarker) : bytes;
+      out.write(escapes ? bytes(Output.printable(new String(text, UTF_8))) : text);
     }
+  }
+
+  /** Keeps records from controlling a terminal. A file or a pipe gets their exact bytes. */
+  void escapeControlCharacters() {
+    escapes = true;
   }
 
   private void parseTemplate(String template) {

@@ -20,8 +20,9 @@ public record StartPoint(@Nullable OffsetSpec lookup, @Nullable Long offset) {
     }
     try {
       return switch (text.toLowerCase(Locale.ROOT)) {
-        case "earliest" -> new StartPoint(OffsetSpec.earliest(), null);
-        case "latest" -> new StartPoint(OffsetSpec.latest(), null);
+        case "earliest", "start", "beginning", "oldest" ->
+            new StartPoint(OffsetSpec.earliest(), null);
+        case "latest", "end", "newest" -> new StartPoint(OffsetSpec.latest(), null);
         default -> new StartPoint(OffsetSpec.atTime(time(text, zone)), null);
       };
     } catch (DateTimeException | ArithmeticException e) {

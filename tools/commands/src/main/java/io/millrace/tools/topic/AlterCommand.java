@@ -1,10 +1,13 @@
 package io.millrace.tools.topic;
 
-import io.millrace.client.admin.OffsetSpec;
 import io.millrace.client.admin.TopicChange;
 import io.millrace.client.admin.TopicDescription;
 import io.millrace.common.MillraceException;
 import io.millrace.inspect.Formats;
+import io.millrace.protocol.message.BrokerInfo;
+import io.millrace.protocol.message.MetadataResponse;
+import io.millrace.protocol.message.ReplicaStatus;
+import io.millrace.protocol.message.RetentionPlan;
 import io.millrace.protocol.message.TopicInfo;
 import io.millrace.protocol.message.TopicSettings;
 import io.millrace.protocol.topic.TopicSetting;
@@ -14,9 +17,14 @@ import io.millrace.tools.cli.DryRun;
 import io.millrace.tools.cli.Plan;
 import io.millrace.tools.cli.ReassignmentWait;
 import io.millrace.tools.cli.UsageException;
-import java.util.ArrayList;
+import java.util.Comparator;
 import java.util.List;
 import java.util.Objects;
+import java.util.concurrent.CompletableFuture;
+import java.util.function.BinaryOperator;
+import java.util.function.ToLongFunction;
+import java.util.stream.Collectors;
+import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Mixin;
@@ -28,7 +36,7 @@ import picocli.CommandLine.Parameters;
     name = "alter",
     description = {
       "Add partitions, or change the replicas or settings. A value of 0 removes a limit.",
-      "Settings that were never set keep following their default."
+      "Defaults that are derived from other settings follow the change."
     })
 final class AlterCommand extends ClientCommand {
 
@@ -36,13 +44,13 @@ final class AlterCommand extends ClientCommand {
   private String topic;
 
   @Option(
-      names = "--partitions",
+      names = {"-p", "--partitions"},
       paramLabel = "N",
       description = "Grow the topic to N partitions. Keys keep their order for Millrace clients.")
   private Integer partitions;
 
   @Option(
-      names = "--replicas",
+      names = {"-r", "--replicas"},
       paramLabel = "N",
       description = "Change the replication factor to 1, 3 or 5, and wait for the new replicas.")
   private Integer replicas;
@@ -100,46 +108,97 @@ final class AlterCommand extends ClientCommand {
     var plan = new Plan();
     change.partitions().ifPresent(n -> plan.add(topic, "partitions", old.partitions().size(), n));
     change.replicas().ifPresent(n -> plan.add(topic, "replicas", old.replicas(), n));
-    TopicSettings.Builder overrides = overrides();
-    TopicSettings before = TopicSetting.effective(overrides.build());
-    change.reset().forEach(key -> TopicSetting.of(key).clear(overrides));
+    int broker = await(admin().describeCluster()).respondingBroker();
+    MetadataResponse metadata = await(operations().brokerMetadata(broker));
+    TopicSettings stored = overrides(metadata);
+    TopicSettings.Builder overrides = stored.toBuilder();
+    for (String key : change.reset()) {
+      TopicSetting.of(key).reset(overrides, metadata.getTopicDefaults());
+    }
     change.settings().forEach((key, value) -> TopicSetting.of(key).set(overrides, value));
+    TopicSettings before = TopicSetting.effective(stored);
     TopicSettings after = TopicSetting.effective(overrides.build());
     for (TopicSetting setting : TopicSetting.values()) {
-      if (!Objects.equals(text(setting, before), text(setting, after))) {
+      boolean derived = !setting.isSet(stored) && !setting.isSet(overrides);
+      if (!derived && !Objects.equals(text(setting, before), text(setting, after))) {
         plan.add(topic, setting.key(), text(setting, before), text(setting, after));
       }
     }
-    List<Object> kept = new ArrayList<>();
-    if (shrinks(before.getRetentionMillis(), after.getRetentionMillis())) {
-      long cutoff = Math.max(0, System.currentTimeMillis() - after.getRetentionMillis());
-      kept.add(
-          Topics.countFrom(admin(), old, OffsetSpec.atTime(cutoff)).thenApply(n -> "about " + n));
-    }
-    if (shrinks(before.getRetentionBytes(), after.getRetentionBytes())) {
-      kept.add("the newest " + Formats.bytes(after.getRetentionBytes()) + " of each partition");
+    if (shrinks(before.getRetentionMillis(), after.getRetentionMillis())
+        || shrinks(before.getRetentionBytes(), after.getRetentionBytes())
+        || shrinks(before.getMaxPartitionBytes(), after.getMaxPartitionBytes())) {
+      planRetention(plan, metadata, after);
     }
     if (TopicSetting.isCompacted(after) && !TopicSetting.isCompacted(before)) {
-      kept.add("the latest of each key");
-    }
-    for (Object rest : kept) {
-      plan.add(topic, "records", Topics.countFrom(admin(), old, OffsetSpec.earliest()), rest);
+      plan.add(topic, "records of each key", "all", "the latest");
     }
     return plan;
+  }
+
+  /** Has the brokers try the new limits, because only they know the ages and sizes of records. */
+  private void planRetention(Plan plan, MetadataResponse metadata, TopicSettings settings) {
+    var replicas = CompletableFuture.completedFuture(List.<ReplicaStatus>of());
+    for (BrokerInfo broker : metadata.getBrokersList()) {
+      if (broker.getReachable()) {
+        replicas =
+            replicas.thenCombine(
+                operations().planRetention(broker.getId(), topic, settings),
+                (found, status) ->
+                    Stream.concat(found.stream(), status.getReplicasList().stream())
+                        .filter(ReplicaStatus::hasRetentionPlan)
+                        .toList());
+      }
+    }
+    plan.add(
+        topic,
+        "records",
+        replicas.thenApply(all -> countFrom(all, ReplicaStatus::getLogStartOffset)),
+        replicas.thenApply(
+            all -> countFrom(all, each -> each.getRetentionPlan().getLogStartOffset())));
+    var now = replicas.thenApply(all -> total(all, RetentionPlan::getFreedBytes));
+    var later = replicas.thenApply(all -> total(all, RetentionPlan::getLaterBytes));
+    plan.add(topic, "disk space that returns now", null, now);
+    plan.add(topic, "disk space that returns when the rest of its file expires", null, later);
+    long maxBytes = settings.getMaxPartitionBytes();
+    if (maxBytes > 0) {
+      var full =
+          replicas.thenApply(
+              all ->
+                  all.stream()
+                      .filter(each -> each.getRetentionPlan().getReadableBytes() >= maxBytes)
+                      .map(ReplicaStatus::getPartition)
+                      .distinct()
+                      .count());
+      plan.add(topic, "partitions that reject writes", null, full);
+    }
+  }
+
+  /** Counts the records of each partition in the replica that has committed the most. */
+  private static long countFrom(List<ReplicaStatus> replicas, ToLongFunction<ReplicaStatus> start) {
+    var newest = BinaryOperator.maxBy(Comparator.comparingLong(ReplicaStatus::getHighWatermark));
+    return replicas.stream()
+        .collect(Collectors.toMap(ReplicaStatus::getPartition, each -> each, newest))
+        .values()
+        .stream()
+        .mapToLong(each -> Math.max(0, each.getHighWatermark() - start.applyAsLong(each)))
+        .sum();
+  }
+
+  private static String total(List<ReplicaStatus> replicas, ToLongFunction<RetentionPlan> bytes) {
+    return Formats.bytes(
+        replicas.stream().map(ReplicaStatus::getRetentionPlan).mapToLong(bytes).sum());
   }
 
   /**
    * Returns the settings that were set. A description omits those without effect, such as the
    * retention time of a compacted topic, which deletes records once the policy changes.
    */
-  private TopicSettings.Builder overrides() throws InterruptedException {
-    int broker = await(admin().describeCluster()).respondingBroker();
-    return await(operations().brokerMetadata(broker)).getTopicsList().stream()
+  private TopicSettings overrides(MetadataResponse metadata) {
+    return metadata.getTopicsList().stream()
         .filter(each -> each.getName().equals(topic))
         .findAny()
         .orElse(TopicInfo.getDefaultInstance())
-        .getOverrides()
-        .toBuilder();
+        .getOverrides();
   }
 
   private static @Nullable String text(TopicSetting setting, TopicSettings all) {

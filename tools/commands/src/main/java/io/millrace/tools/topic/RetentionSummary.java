@@ -3,6 +3,7 @@ package io.millrace.tools.topic;
 import io.millrace.client.admin.CleanupPolicy;
 import io.millrace.client.admin.TopicDescription;
 import io.millrace.inspect.Formats;
+import io.millrace.protocol.topic.SegmentDefaults;
 
 /** Describes a topic's retention for {@code topic describe}. */
 final class RetentionSummary {
@@ -25,7 +26,8 @@ final class RetentionSummary {
             : "deleted after "
                 + Formats.millis(topic.retention().toMillis())
                 + ", with a delay of up to "
-                + Formats.millis(topic.segmentAge().toMillis() + SLACK_MILLIS);
+                + Formats.millis(
+                    SegmentDefaults.millisFor(topic.retention().toMillis()) + SLACK_MILLIS);
     String size =
         topic.retentionBytes() == 0
             ? ""

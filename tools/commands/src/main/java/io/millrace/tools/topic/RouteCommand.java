@@ -17,7 +17,11 @@ final class RouteCommand extends ClientCommand {
   @Parameters(paramLabel = "TOPIC", description = "Topic name.")
   private String topic;
 
-  @Option(names = "--key", required = true, paramLabel = "KEY", description = "The key, as UTF-8.")
+  @Option(
+      names = {"-k", "--key"},
+      required = true,
+      paramLabel = "KEY",
+      description = "The key, as UTF-8.")
   private String key;
 
   @Override

@@ -1,7 +1,6 @@
 package io.millrace.tools.topic;
 
 import io.millrace.client.admin.Admin;
-import io.millrace.client.admin.OffsetSpec;
 import io.millrace.client.admin.QueueSpec;
 import io.millrace.client.admin.TopicDescription;
 import io.millrace.client.admin.TopicSpec;
@@ -49,14 +48,23 @@ public final class TopicCommand {
 
     @Mixin private TopicSettingsOptions settings;
 
+    @Option(
+        names = "--if-not-exists",
+        description =
+            "Keep an existing topic as it is. Fails only if it has another essential setting, such as its cleanup policy.")
+    private boolean ifNotExists;
+
     @Override
     protected void run() throws InterruptedException {
       TopicSpec spec = settings.spec(topic);
-      output().fields(described(await(admin().createTopic(spec))));
+      output()
+          .fields(
+              described(
+                  await(ifNotExists ? admin().declareTopic(spec) : admin().createTopic(spec))));
     }
   }
 
-  @Command(name = "list", description = "List the topics.")
+  @Command(name = "list", aliases = "ls", description = "List the topics.")
   static final class ListTopics extends ClientCommand {
     @Override
     protected void run() throws InterruptedException {
@@ -76,7 +84,10 @@ public final class TopicCommand {
     }
   }
 
-  @Command(name = "describe", description = "Show a topic's settings, durability and partitions.")
+  @Command(
+      name = "describe",
+      aliases = "info",
+      description = "Show a topic's settings, durability and partitions.")
   static final class Describe extends ClientCommand {
     @Parameters(paramLabel = "TOPIC", description = "Topic name.")
     private String topic;
@@ -87,7 +98,10 @@ public final class TopicCommand {
     }
   }
 
-  @Command(name = "delete", description = "Permanently delete a topic, its records and its queues.")
+  @Command(
+      name = "delete",
+      aliases = "rm",
+      description = "Permanently delete a topic, its records and its queues.")
   static final class Delete extends ClientCommand {
     @Mixin private Deletion deletion;
     @Mixin private DryRun dryRun;
@@ -127,10 +141,7 @@ public final class TopicCommand {
       Admin admin = admin();
       var plan = new Plan();
       for (String topic : topics) {
-        var records =
-            admin
-                .describeTopic(topic)
-                .thenCompose(found -> Topics.countFrom(admin, found, OffsetSpec.earliest()));
+        var records = admin.describeTopic(topic).thenCompose(found -> Topics.count(admin, found));
         plan.add(topic, "records", records, null);
       }
       for (QueueSpec queue : await(admin.queues().list())) {

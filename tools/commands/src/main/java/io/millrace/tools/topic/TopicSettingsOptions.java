@@ -12,13 +12,13 @@ import picocli.CommandLine.Option;
 public final class TopicSettingsOptions {
 
   @Option(
-      names = "--partitions",
+      names = {"-p", "--partitions"},
       paramLabel = "N",
       description = "Number of partitions. It can only grow later. Default: set by the cluster")
   private Integer partitions;
 
   @Option(
-      names = "--replicas",
+      names = {"-r", "--replicas"},
       paramLabel = "N",
       description = "Replication factor: 1, 3 or 5. Default: set by the cluster")
   private Integer replicas;

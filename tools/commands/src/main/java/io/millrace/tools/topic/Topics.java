@@ -58,11 +58,11 @@ public final class Topics {
     }
   }
 
-  /** Counts the offsets from a starting point to the end of a topic. */
-  static CompletableFuture<Long> countFrom(Admin admin, TopicDescription topic, OffsetSpec from) {
+  /** Counts the offsets in a topic. */
+  static CompletableFuture<Long> count(Admin admin, TopicDescription topic) {
     List<TopicPartition> all = Offsets.partitions(topic);
     return admin
-        .listOffsets(all, from)
+        .listOffsets(all, OffsetSpec.earliest())
         .thenCombine(
             admin.listOffsets(all, OffsetSpec.latest()),
             (starts, ends) ->

@@ -21,6 +21,7 @@ public final class TransactionCommand extends BaseCommand {
 
   @Command(
       name = "list",
+      aliases = "ls",
       description = "List unfinished transactions. They hold back the readers of their partitions.")
   void list(
       @Option(names = "--all", description = "Also list idle transactional ids.") boolean all,

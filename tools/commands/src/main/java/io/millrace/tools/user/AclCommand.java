@@ -123,7 +123,10 @@ public final class AclCommand extends BaseCommand {
     return acls;
   }
 
-  @Command(name = "list", description = "List ACLs. Only an administrator sees those of others.")
+  @Command(
+      name = "list",
+      aliases = "ls",
+      description = "List ACLs. Only an administrator sees those of others.")
   void list(@Mixin ConnectOptions connect) throws InterruptedException {
     print(byUser(context, connect).values().stream().flatMap(List::stream));
   }

@@ -58,6 +58,7 @@ public final class UserCommand extends BaseCommand {
 
   @Command(
       name = "delete",
+      aliases = "rm",
       description = "Delete and disconnect a user, and remove the user's ACLs.")
   void delete(@Mixin Deletion deletion, @Mixin DryRun dryRun, @Mixin ConnectOptions connect)
       throws InterruptedException {
@@ -88,7 +89,10 @@ public final class UserCommand extends BaseCommand {
     }
   }
 
-  @Command(name = "list", description = "List users. Only an administrator sees the others.")
+  @Command(
+      name = "list",
+      aliases = "ls",
+      description = "List users. Only an administrator sees the others.")
   void list(@Mixin ConnectOptions connect) throws InterruptedException {
     var rows = Rows.of("user", "hasPassword", "acls");
     for (var user : connect.call(context, admin -> admin.security().listUsers())) {

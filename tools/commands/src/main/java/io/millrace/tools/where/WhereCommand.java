@@ -55,7 +55,7 @@ public final class WhereCommand extends ClientCommand {
   private String record;
 
   @Option(
-      names = {"--group", "--queue"},
+      names = {"-g", "--group", "--queue"},
       paramLabel = "G",
       description = "Show only this consumer group or queue.")
   private String onlyGroup;

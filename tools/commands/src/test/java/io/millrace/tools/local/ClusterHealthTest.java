@@ -102,7 +102,7 @@ class ClusterHealthTest {
     assertThat(view().startupProblems()).isEmpty();
     assertThat(table(false))
         .contains(
-            "2 running h:2 102 1 min 1 s 2 2 1.0 - -",
+            "2 running h:2 102 1 min 1 s 2 2 1.0 - - -",
             "(metadata) 0 2 4 1,2,3 - - 0,0,0 ok",
             "orders 0 2 4 1,2,3 90 85 0,0,0 ok");
   }
@@ -289,7 +289,7 @@ class ClusterHealthTest {
 
     assertThat(table(false))
         .contains(
-            "3 unreachable h:3 - - - - 0.9 - timed out",
+            "3 unreachable h:3 - - - - 0.9 - - timed out",
             "orders 0 2 4 1,2,3 90 85 0,0,- broker 3 does not respond");
   }
 

@@ -45,6 +45,18 @@ class RecordFormatTest {
   }
 
   @Test
+  void recordCannotControlATerminal() throws IOException {
+    var record = record(null, bytes("\033[2J\u009b"));
+    var format = new RecordFormat("value", "\t", "\n", "");
+    format.escapeControlCharacters();
+    var out = new ByteArrayOutputStream();
+    format.write(record, null, out);
+
+    assertThat(out.toString(StandardCharsets.UTF_8)).isEqualTo("\\x1b[2J\\x9b\n");
+    assertThat(text("json", record)).contains("\\u001b[2J\\u009b");
+  }
+
+  @Test
   void writesBinaryValuesUnchanged() throws IOException {
     assertThat(written("value", record(null, NOT_TEXT)))
         .containsExactly(NOT_TEXT[0], NOT_TEXT[1], '\n');

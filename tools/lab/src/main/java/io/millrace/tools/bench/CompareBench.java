@@ -144,7 +144,7 @@ final class CompareBench extends ClientCommand {
     if (connect.hasBootstrap(context)) {
       throw new UsageException("--kafka-pids needs the local cluster; use --home, not --bootstrap");
     }
-    LocalCluster cluster = LocalCluster.open(context.home());
+    LocalCluster cluster = LocalCluster.open(context.localHome());
     cluster.requireAllRunning(1);
     List<ProcessHandle> brokers = new ArrayList<>();
     for (int id : cluster.file().ids()) {

@@ -65,7 +65,7 @@ final class FailoverBench extends Subcommand {
     Quantities.requireAtLeast("--after", options.after, MIN_TIME);
     Quantities.requireAtLeast("--pause-for", options.pauseFor, MIN_TIME);
     Quantities.requireAtLeast("--timeout", options.limit, MIN_TIME);
-    LocalCluster cluster = LocalCluster.open(context.home());
+    LocalCluster cluster = LocalCluster.open(context.localHome());
     cluster.requireAllRunning(REPLICAS);
     context.onSignal(() -> stopped = true, SIGNAL_GRACE);
     String name = "bench-failover-" + UUID.randomUUID().toString().substring(0, 8);

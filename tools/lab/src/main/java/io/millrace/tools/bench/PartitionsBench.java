@@ -101,7 +101,7 @@ final class PartitionsBench extends Subcommand {
     Quantities.requireInRange("--partitions", partitions, 1, MAX_PARTITIONS);
     Quantities.requireAtLeast("--idle", idle, Duration.ofSeconds(1));
     Quantities.requireAtLeast("--timeout", limit, Duration.ofSeconds(1));
-    cluster = LocalCluster.open(context.home());
+    cluster = LocalCluster.open(context.localHome());
     cluster.requireAllRunning(REPLICAS);
     if (!Files.isReadable(Path.of("/proc/self/io"))) {
       throw new CommandException("bench partitions requires Linux's /proc file system");

@@ -42,7 +42,7 @@ public final class FaultCommands {
   /** Adds faults to the active ones. All affected brokers are checked before any is changed. */
   private static void inject(CommandContext context, Function<ClusterFile, FaultPlan> planner)
       throws IOException, InterruptedException {
-    LocalCluster cluster = LocalCluster.open(context.home());
+    LocalCluster cluster = LocalCluster.open(context.localHome());
     FaultPlan plan = planner.apply(cluster.file());
     try (MillraceClient client = cluster.connect(REQUEST_TIMEOUT)) {
       var merged = new TreeMap<Integer, List<PeerFaults>>();
@@ -153,7 +153,7 @@ public final class FaultCommands {
 
     @Override
     protected void run() throws IOException, InterruptedException {
-      LocalCluster cluster = LocalCluster.open(context.home());
+      LocalCluster cluster = LocalCluster.open(context.localHome());
       var errors = new ArrayList<String>();
       try (MillraceClient client = cluster.connect(REQUEST_TIMEOUT)) {
         // Faults are kept in memory, so a broker that is down has none.

@@ -47,8 +47,8 @@ final class InFlightProposals {
   private long bytes;
 
   /**
-   * @param storedBytes the size of the record batches in the log. Control entries do not count,
-   *     because size-based retention could never free space for them.
+   * @param storedBytes the size of the record batches that can be read. Control entries do not
+   *     count, because size-based retention could never free space for them.
    */
   InFlightProposals(
       PartitionId id,

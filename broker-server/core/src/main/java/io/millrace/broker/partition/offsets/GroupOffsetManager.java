@@ -299,11 +299,14 @@ public final class GroupOffsetManager {
   /**
    * Returns the group's progress. It is certain to be current only after {@link
    * PartitionView#confirmLeader}.
+   *
+   * @param willStart whether the group will read from the log start if it has no offset
    */
-  public Progress read(String group) {
+  public Progress read(String group, boolean willStart) {
     Status leading = partition.checkLeader();
     GroupOffsets offsets = offsets(group);
-    ProcessedOffsets processed = offsets.processed();
+    ProcessedOffsets processed =
+        offsets.processed() == null && willStart ? ProcessedOffsets.upTo(0) : offsets.processed();
     long start = partition.logStartOffset();
     long end = partition.highWatermark();
     long lag = processed == null ? 0 : lag(processed, start, end);

@@ -34,6 +34,11 @@ public record Barriers(List<BarrierImage> list, long seal) {
     return reachedAt(Long.MAX_VALUE);
   }
 
+  /** Returns the offset of the first record after the newest barrier, or 0 if there is none. */
+  public long newestOffset() {
+    return list.isEmpty() ? 0 : list.get(list.size() - 1).getOffset();
+  }
+
   /** Returns the count of the last barrier before the record at {@code offset}, or 0. */
   public int reachedAt(long offset) {
     int count = 0;

@@ -241,6 +241,11 @@ public final class RetentionManager implements AutoCloseable {
     partition.rules().setLiftedSeal(topic.liftedSeal());
     partition.maintenance().reclaimProducerMemory();
     boolean settingsAreCurrent = caughtUp.test(state);
+    if (!keepsFiles(replica.log(), settings)) {
+      long compactedOffset = compaction.check(replica, partition, topic, settingsAreCurrent);
+      deleteBelow(Math.max(partition.logStartOffset(), compactedOffset), replica, settings);
+    }
+    // These come last, because they may write to the disk, which the deletions have to free first.
     if (settingsAreCurrent) {
       partition
           .maintenance()
@@ -249,13 +254,6 @@ public final class RetentionManager implements AutoCloseable {
                   settings.getRetentionMillis(),
                   settings.getRetentionBytes(),
                   topic.restoredMillis()));
-    }
-    if (!keepsFiles(replica.log(), settings)) {
-      long compactedOffset = compaction.check(replica, partition, topic, settingsAreCurrent);
-      deleteBelow(Math.max(partition.logStartOffset(), compactedOffset), replica, settings);
-    }
-    // This comes last, because it writes to the disk, which the deletions may have to free first.
-    if (settingsAreCurrent) {
       replicas.setFsync(replica, LocalPartitions.logConfig(settings));
     }
   }

@@ -111,7 +111,7 @@ class GroupOffsetManagerTest {
   }
 
   private OffsetFetchResult read() {
-    return PartitionMessages.readOffsets(fixture.partition, "billing", 0, 0);
+    return PartitionMessages.readOffsets(fixture.partition, "billing", false, 0, 0);
   }
 
   @Test
@@ -162,7 +162,7 @@ class GroupOffsetManagerTest {
     commit(at(5, 0).addAllProcessed(ranges.subList(0, 750)));
     commit(at(5, 0).addAllProcessed(ranges.subList(750, 1_500)));
 
-    var last = PartitionMessages.readOffsets(fixture.partition, "billing", 0, 3_000);
+    var last = PartitionMessages.readOffsets(fixture.partition, "billing", false, 0, 3_000);
     assertThat(last.getProcessedList()).containsExactly(range(3_000, 3_001));
     assertThat(last.getProcessedRecords()).isEqualTo(1_500);
 
@@ -370,9 +370,10 @@ class GroupOffsetManagerTest {
     assertThat(code(read().getError())).isEqualTo(ErrorCode.NOT_READY);
     fixture.raft.quorumContact = true;
     assertThat(read().getCommitted()).isTrue();
-    assertThat(PartitionMessages.readOffsets(fixture.partition, "unknown", 0, 0).getCommitted())
+    assertThat(
+            PartitionMessages.readOffsets(fixture.partition, "unknown", false, 0, 0).getCommitted())
         .isFalse();
-    assertThat(PartitionMessages.readOffsets(fixture.partition, "unknown", 0, 0).hasError())
+    assertThat(PartitionMessages.readOffsets(fixture.partition, "unknown", false, 0, 0).hasError())
         .isFalse();
     fixture.raft.stepDown(2, 0);
     assertThat(code(read().getError())).isEqualTo(ErrorCode.NOT_LEADER);
@@ -394,15 +395,15 @@ class GroupOffsetManagerTest {
     assertThat(read().getLagRecords()).isEqualTo(8);
     assertThat(read().getLagMillis()).isEqualTo(55_000);
     assertThat(
-            PartitionMessages.readOffsets(fixture.partition, "billing", 100_000, 0)
+            PartitionMessages.readOffsets(fixture.partition, "billing", false, 100_000, 0)
                 .getRetentionLeftMillis())
         .isEqualTo(45_000);
-    assertThat(groups().read("billing").retentionLeftMillis(100_000)).isEqualTo(45_000);
-    assertThat(groups().read("billing").retentionLeftMillis(50_000)).isZero();
-    assertThat(groups().read("billing").retentionLeftMillis(0)).isEqualTo(-1);
-    assertThat(groups().read("unknown").retentionLeftMillis(50_000)).isEqualTo(-1);
+    assertThat(groups().read("billing", false).retentionLeftMillis(100_000)).isEqualTo(45_000);
+    assertThat(groups().read("billing", false).retentionLeftMillis(50_000)).isZero();
+    assertThat(groups().read("billing", false).retentionLeftMillis(0)).isEqualTo(-1);
+    assertThat(groups().read("unknown", false).retentionLeftMillis(50_000)).isEqualTo(-1);
     assertThat(
-            PartitionMessages.readOffsets(fixture.partition, "billing", 50_000, 0)
+            PartitionMessages.readOffsets(fixture.partition, "billing", false, 50_000, 0)
                 .getRetentionLeftMillis())
         .isZero();
     assertThat(read().getRetentionLeftMillis()).isEqualTo(-1);
@@ -410,10 +411,10 @@ class GroupOffsetManagerTest {
     assertThat(read().getLagRecords()).isZero();
     assertThat(read().getLagMillis()).isZero();
     assertThat(
-            PartitionMessages.readOffsets(fixture.partition, "billing", 100_000, 0)
+            PartitionMessages.readOffsets(fixture.partition, "billing", false, 100_000, 0)
                 .getRetentionLeftMillis())
         .isEqualTo(-1);
-    assertThat(groups().read("billing").retentionLeftMillis(100_000)).isEqualTo(-1);
+    assertThat(groups().read("billing", false).retentionLeftMillis(100_000)).isEqualTo(-1);
   }
 
   @Test

@@ -31,6 +31,7 @@ import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
+import java.util.Set;
 import java.util.UUID;
 
 /** Converts between the public admin types and protobuf messages. */
@@ -87,7 +88,7 @@ public final class Conversions {
         fsync(settings.getFsync()),
         cleanupPolicy(settings),
         Collections.unmodifiableMap(TopicSetting.toMap(settings)),
-        Collections.unmodifiableSet(TopicSetting.toMap(info.getOverrides()).keySet()),
+        ownKeys(info.getOverrides()),
         info.getDurability(),
         info.getPendingPartitions(),
         info.getPartitionsList().stream().map(Conversions::partition).toList());
@@ -155,6 +156,12 @@ public final class Conversions {
                 .mapToLong(GroupListing::getIdleMillis)
                 .min()
                 .orElse(0)));
+  }
+
+  private static Set<String> ownKeys(TopicSettings overrides) {
+    Set<String> keys = TopicSetting.toMap(overrides).keySet();
+    keys.removeAll(overrides.getInheritedMap().keySet());
+    return Collections.unmodifiableSet(keys);
   }
 
   static GroupAdmin.Description description(GroupDetails details) {

@@ -19,6 +19,10 @@ import io.millrace.common.ErrorCode;
 import io.millrace.common.MillraceException;
 import io.millrace.common.TopicPartition;
 import io.millrace.protocol.message.AssignedPartition;
+import io.millrace.protocol.message.ClaimPartition;
+import io.millrace.protocol.message.ClaimRequest;
+import io.millrace.protocol.message.ClaimResponse;
+import io.millrace.protocol.message.ClaimResult;
 import io.millrace.protocol.message.CommitPartition;
 import io.millrace.protocol.message.CommitRequest;
 import io.millrace.protocol.message.CommitResponse;
@@ -38,6 +42,7 @@ import io.millrace.protocol.message.OffsetFetchPartition;
 import io.millrace.protocol.message.OffsetFetchRequest;
 import io.millrace.protocol.message.OffsetFetchResponse;
 import io.millrace.protocol.message.OffsetFetchResult;
+import io.millrace.protocol.message.StartPolicy;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Collection;
@@ -196,6 +201,18 @@ public final class GroupAdminImpl implements GroupAdmin {
         GroupDeleteResponse::getPartitions);
   }
 
+  @Override
+  public CompletableFuture<Integer> deleteOffsets(String group, String topic) {
+    var request =
+        GroupDeleteRequest.newBuilder()
+            .setGroup(Checks.anyGroupName(group))
+            .setTopic(Checks.topicName(topic));
+    return untilFinished(
+        Api.GROUP_DELETE,
+        ctx -> request.setContext(ctx).build(),
+        GroupDeleteResponse::getPartitions);
+  }
+
   /**
    * Gives the coordinator all of the remaining time, and repeats an operation that it left
    * unfinished.
@@ -209,10 +226,30 @@ public final class GroupAdminImpl implements GroupAdmin {
     return context.callbacks().deliver(response.thenApply(result));
   }
 
+  /** Claims a partition without being a member. Completes on the event loop. */
+  public CompletableFuture<ClaimResult> claim(
+      String group, String member, TopicPartition partition, long epoch, Deadline deadline) {
+    var request = ClaimRequest.newBuilder().setGroup(group).setMember(member);
+    PartitionCall.Format<ClaimPartition, ?, ClaimResult> format =
+        new PartitionCall.Format<>(
+            Api.CLAIM,
+            (ctx, entries) -> request.clone().setContext(ctx).addAllPartitions(entries).build(),
+            ClaimResponse::getResultsList,
+            ClaimResult::getError);
+    var entry = ClaimPartition.newBuilder().setEpoch(epoch).setStart(StartPolicy.START_EARLIEST);
+    var results =
+        requests.toLeaders(
+            format,
+            List.of(partition),
+            deadline,
+            (same, topicId) -> entry.setTopicId(topicId).setPartition(same.partition()).build());
+    return requireNonNull(results.get(partition));
+  }
+
   /**
    * Commits offsets without being a member. The template supplies the other fields of each entry.
    */
-  CompletableFuture<Void> commit(
+  public CompletableFuture<Void> commit(
       String group,
       Map<TopicPartition, Long> offsets,
       CommitPartition template,

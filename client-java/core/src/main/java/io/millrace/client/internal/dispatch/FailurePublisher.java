@@ -2,6 +2,7 @@ package io.millrace.client.internal.dispatch;
 
 import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.millrace.client.admin.Admin;
+import io.millrace.client.admin.CleanupPolicy;
 import io.millrace.client.admin.TopicDescription;
 import io.millrace.client.admin.TopicSpec;
 import io.millrace.client.consumer.ConsumerRecord;
@@ -122,12 +123,18 @@ public final class FailurePublisher {
                     : CompletableFuture.failedFuture(error));
   }
 
-  /** Returns the settings of a topic that holds copies of the records of {@code origin}. */
+  /**
+   * Returns the settings of a topic that holds copies of the records of {@code origin}. It keeps
+   * them all, whatever the cluster's defaults are.
+   */
   private static TopicSpec specLike(TopicDescription origin, String topic) {
     return TopicSpec.builder(topic)
         .partitions(1)
         .replicas(origin.replicas())
         .maxRecordBytes(MAX_RECORD_BYTES)
+        .cleanupPolicy(CleanupPolicy.DELETE)
+        .retention(Duration.ZERO)
+        .retentionBytes(0)
         .build();
   }
 

@@ -90,6 +90,17 @@ public record ConsumerGroupEntry(
   }
 
   /**
+   * Returns whether the group is expected to read a partition in which it has no offset. A native
+   * group keeps its subscriptions while it is stopped. Any other is known only by its offsets, and
+   * is expected to read the rest of their topics.
+   */
+  public boolean willStartIn(TopicEntry topic, int partition) {
+    return (classic == null && covers(topic.name()))
+        || (used.topics().contains(topic.id())
+            && !used.mayContain(new PartitionKey(topic.id(), partition)));
+  }
+
+  /**
    * Applies an update from the metadata log.
    *
    * @param current the current state, or null for a new group

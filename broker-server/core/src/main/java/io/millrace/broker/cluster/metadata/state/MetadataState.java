@@ -17,7 +17,9 @@ import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.NavigableMap;
+import java.util.Set;
 import java.util.TreeMap;
+import java.util.TreeSet;
 import java.util.UUID;
 import java.util.function.Predicate;
 import java.util.stream.Collectors;
@@ -255,6 +257,17 @@ public record MetadataState(
   /** Returns the partitions of all topics. */
   public List<PartitionKey> partitionKeys() {
     return topics().stream().flatMap(topic -> topic.partitionKeys().stream()).toList();
+  }
+
+  /**
+   * Returns the groups that {@linkplain ConsumerGroupEntry#willStartIn will start in} a partition.
+   */
+  public Set<String> groupsStartingIn(UUID topicId, int partition) {
+    TopicEntry topic = topic(topicId);
+    return groups().values().stream()
+        .filter(group -> topic != null && group.willStartIn(topic, partition))
+        .map(ConsumerGroupEntry::name)
+        .collect(Collectors.toCollection(TreeSet::new));
   }
 
   /** Returns the name of a topic or tombstone, or null. */

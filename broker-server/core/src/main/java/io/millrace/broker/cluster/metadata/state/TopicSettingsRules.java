@@ -6,6 +6,8 @@ import io.millrace.protocol.message.TopicChanges;
 import io.millrace.protocol.message.TopicSettings;
 import io.millrace.protocol.topic.SegmentDefaults;
 import io.millrace.protocol.topic.TopicSetting;
+import java.util.ArrayList;
+import java.util.List;
 import java.util.Set;
 import java.util.regex.Pattern;
 import java.util.stream.Stream;
@@ -129,6 +131,44 @@ public final class TopicSettingsRules {
     }
   }
 
+  /**
+   * Copies the cluster's defaults into what a new topic leaves unset. A later change of a default
+   * therefore deletes nothing from it.
+   */
+  public static TopicSettings withDefaults(TopicSettings given, TopicSettings defaults) {
+    TopicSettings.Builder topic = given.toBuilder();
+    for (TopicSetting setting : TopicSetting.values()) {
+      if (!setting.isSet(given) && setting.isSet(defaults)) {
+        setting.inherit(topic, defaults);
+      }
+    }
+    return topic
+        .setPartitions((given.getPartitions() == 0 ? defaults : given).getPartitions())
+        .setReplicas((given.getReplicas() == 0 ? defaults : given).getReplicas())
+        .build();
+  }
+
+  /**
+   * Has the resets among the changes return to the cluster's defaults; see {@link
+   * TopicSetting#reset}.
+   */
+  public static TopicChanges withDefaults(
+      TopicSettings overrides, TopicChanges changes, TopicSettings defaults) {
+    TopicChanges.Builder resolved = changes.toBuilder();
+    List<String> resets = new ArrayList<>(changes.getResetList());
+    for (TopicSetting setting : TopicSetting.values()) {
+      if (!resets.contains(setting.key()) || setting.isSet(changes.getSet())) {
+        continue;
+      }
+      if (overrides.containsInherited(setting.key())) {
+        resets.removeIf(setting.key()::equals);
+      } else if (setting.isSet(overrides) && setting.isSet(defaults)) {
+        setting.inherit(resolved.getSetBuilder(), defaults);
+      }
+    }
+    return resolved.clearReset().addAllReset(resets).build();
+  }
+
   /** Returns what a new topic stores: the overrides, with any missing count filled in. */
   public static TopicSettings withCounts(TopicSettings given, int registeredBrokers) {
     int replicas = registeredBrokers >= DEFAULT_REPLICAS ? DEFAULT_REPLICAS : 1;
@@ -184,6 +224,7 @@ public final class TopicSettingsRules {
     changes.getResetKafkaConfigsList().forEach(changed::removeKafkaConfigs);
     return changed
         .putAllKafkaConfigs(changes.getSet().getKafkaConfigsMap())
+        .putAllInherited(changes.getSet().getInheritedMap())
         .setEverCompacted(overrides.getEverCompacted() || TopicSetting.isCompacted(changed))
         .build();
   }
@@ -195,8 +236,8 @@ public final class TopicSettingsRules {
   }
 
   /**
-   * Returns the size at which segments roll, which is at most the retention size. Retention deletes
-   * only whole segments, so it could not keep a partition below the size of one.
+   * Returns the size at which segments roll, which is at most the retention size. Disk space
+   * returns only with a whole segment.
    */
   public static long rollBytes(TopicSettings settings) {
     return SegmentDefaults.smallerLimit(settings.getSegmentBytes(), settings.getRetentionBytes());
