@@ -14,8 +14,10 @@ import io.millrace.client.queue.QueueConsumerConfig;
 import io.millrace.client.serialization.Serdes;
 import io.millrace.common.TopicPartition;
 import io.millrace.embedded.ClusterFixture;
+import io.millrace.inspect.ClusterOperations;
 import io.millrace.inspect.DeadLetterTopics;
 import io.millrace.inspect.Offsets;
+import io.millrace.protocol.message.Gauge;
 import io.millrace.tools.TestTerminal.Finished;
 import java.io.IOException;
 import java.nio.file.Files;
@@ -213,6 +215,30 @@ class DestructiveCommandsIT {
               assertThat((shown.exitCode() == 0 ? shown.out() : shown.err()).replace('\t', '|'))
                   .containsPattern(result.replace("@", name));
             });
+  }
+
+  @Test
+  void expiredProducersAreForgottenAsPlanned() {
+    succeed("topic create senders");
+    try (var producer = cluster.client().producer()) {
+      producer.send(ProducerRecord.of("senders", new byte[1])).join();
+    }
+    succeed("topic alter senders --segment-bytes 1m");
+    long before = producerBytes();
+
+    assertThat(succeed("topic expire-producers senders --idle 0 --dry-run").out())
+        .contains("forgotten");
+    assertThat(producerBytes()).isEqualTo(before);
+
+    succeed("topic expire-producers senders --idle 0");
+    await().until(() -> producerBytes() < before);
+  }
+
+  private static long producerBytes() {
+    return ClusterOperations.of(admin).brokerStatus(1).join().getGaugesList().stream()
+        .filter(gauge -> gauge.getName().equals("millrace.budget.used.bytes,budget=producers"))
+        .mapToLong(Gauge::getUsed)
+        .sum();
   }
 
   @Test

@@ -12,7 +12,7 @@ import org.junit.jupiter.api.TestMethodOrder;
 import org.junit.jupiter.api.extension.RegisterExtension;
 
 /** The partition commands change nothing without --apply, or with --dry-run. */
-@TestMethodOrder(MethodOrderer.OrderAnnotation.class) // The second test destroys the cluster.
+@TestMethodOrder(MethodOrderer.OrderAnnotation.class) // The last test destroys the cluster.
 class DryRunIT {
 
   @RegisterExtension static final RunningCluster CLUSTER = new RunningCluster(3);
@@ -50,6 +50,23 @@ class DryRunIT {
   }
 
   @Test
+  @Order(1)
+  void rebuildMakesThePlannedCopy() {
+    run("topic create copied --replicas 3");
+    CLUSTER.succeedWith("a\n", "produce", "copied");
+    run("topic alter copied --segment-bytes 1m");
+    CLUSTER.awaitHealthy();
+
+    assertThat(run("replica rebuild copied/0 --broker 2 --dry-run")).contains("a new copy");
+    assertThat(run("cluster logs 2")).doesNotContain("copied-0: not voting until repaired");
+    run("replica rebuild copied/0 --broker 2");
+
+    await().until(() -> run("cluster logs 2").contains("copied-0: not voting until repaired"));
+    CLUSTER.awaitHealthy();
+    assertThat(run("consume copied")).isEqualTo("a\n");
+  }
+
+  @Test
   @Order(2)
   void recoverActsOnlyWhenAsked() {
     CLUSTER.awaitHealthy();
@@ -57,6 +74,8 @@ class DryRunIT {
     run("cluster kill 3");
     assertThat(run("cluster wipe 3 --dry-run")).containsPattern("files\t[1-9]");
     assertThat(new ClusterHome(CLUSTER.home()).dataDirectory(3)).isNotEmptyDirectory();
+    run("cluster wipe 3");
+    assertThat(run("cluster wipe 3 --dry-run")).contains("files\t0 B");
     String recover = "partition recover --metadata --broker 1 --lost 2,3";
     String id = ClusterFile.read(new ClusterHome(CLUSTER.home()).clusterFile()).clusterId();
     await().untilAsserted(() -> run(recover));

@@ -144,7 +144,9 @@ class QueueCommandIT {
     run("queue retry flow/0 --offset 0");
     awaitField("flow", "ready", 1);
     failUntil("steps", "flow", "dead");
+    assertThat(run("queue skip flow/0 --offset 0 --dry-run")).containsPattern("dead.* finished");
     run("queue skip flow/0 --offset 0");
+    awaitField("flow", "deadLettered", 1);
     assertThat(run("consume steps --queue flow --count 1")).isEqualTo("two\n");
   }
 

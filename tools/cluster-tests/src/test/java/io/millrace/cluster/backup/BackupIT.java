@@ -137,7 +137,10 @@ class BackupIT {
     assertThat(foreign).exists();
     assertThat(backups.files(".snapshot")).hasSize(2);
     assertThat(restoreAndDelete("--snapshot=3")).containsExactly("a", "b");
-    assertThat(backUp("--keep=1", "--prune-only").get("prunedSnapshots").getAsInt()).isOne();
+    var plan = backUp("--keep=1", "--prune-only", "--dry-run");
+    assertThat(plan.get("prunedSnapshots").getAsInt()).isOne();
+    assertThat(backUp("--keep=1", "--prune-only")).isEqualTo(plan);
+    assertThat(backups.files(".snapshot")).hasSize(1);
     assertThat(restoreAndDelete("--include-deleted")).containsExactly("a", "b", "c");
   }
 
