@@ -70,6 +70,11 @@ public record MetadataApis(
     HostPort address =
         ClientAddresses.orLoopback(configured == null ? dialed : configured, broker.getPort());
     broker.setHost(address.host()).setPort(address.port());
+    HostPort kafka = entry == null ? null : entry.kafkaAddress();
+    if (entry != null && kafka != null) {
+      HostPort forwarded = entry.addresses().kafkaForwarded();
+      broker.setKafkaAddress(ClientAddresses.orLoopback(forwarded, kafka.port()).toString());
+    }
   }
 
   private void initProducerId(RequestContext request, Responder responder) {
