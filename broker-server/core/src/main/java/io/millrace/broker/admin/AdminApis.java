@@ -58,8 +58,8 @@ public record AdminApis(
         .addAllNetworkFaults(NetworkFaultsHandler.toWire(faults.active()))
         .addAllUnreachablePeers(status.unreachedPeers())
         .setDisk(status.disk())
-        .setUplinkSaturated(status.uplink().isBottleneck())
-        .addAllNotices(status.notices())
+        .setUplinkSaturated(status.uplink().hasStandingQueues())
+        .addAllNotices(status.notices(self.id()))
         .addAllReachedLimits(status.reachedLimits())
         .addAllExpiringCertificates(status.expiringCertificates())
         .build();

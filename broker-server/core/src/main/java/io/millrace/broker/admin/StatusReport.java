@@ -72,8 +72,16 @@ public record StatusReport(
     return metadataGroup.isReady() ? localBrokerId : metadataGroup.leader();
   }
 
-  public List<String> notices() {
-    return noticeSources.stream().flatMap(source -> source.get().stream()).toList();
+  /** Returns what an operator should know, although the broker is healthy. */
+  public List<String> notices(int localBrokerId) {
+    List<String> notices = new ArrayList<>();
+    noticeSources.forEach(source -> source.get().ifPresent(notices::add));
+    if (uplink.isRelieved()) {
+      notices.add(
+          "Broker %d leads fewer partitions for now, because its outgoing link was saturated."
+              .formatted(localBrokerId));
+    }
+    return notices;
   }
 
   public List<ReplicaStatus> replicas(BrokerStatusRequest request) {

@@ -71,7 +71,8 @@ public final class UplinkMonitor {
     this.nowMillis = nowMillis;
   }
 
-  synchronized boolean hasStandingQueues() {
+  /** Returns whether the link is delaying acks now. */
+  public synchronized boolean hasStandingQueues() {
     return queuedMillis.values().stream().filter(queued -> queued >= REPORT_AFTER_MILLIS).count()
         > 1;
   }
@@ -81,9 +82,9 @@ public final class UplinkMonitor {
     return nowMillis.getAsLong() < saturatedUntilMillis;
   }
 
-  /** Returns whether the link is delaying acks now, or is why this broker leads less. */
-  public synchronized boolean isBottleneck() {
-    return hasStandingQueues() || (handedOver && isSaturated());
+  /** Returns whether this broker leads less because of its link, which may have recovered since. */
+  public synchronized boolean isRelieved() {
+    return handedOver && isSaturated();
   }
 
   /** Records that this broker has given up partitions because of its uplink. */

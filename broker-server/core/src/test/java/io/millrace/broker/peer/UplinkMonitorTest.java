@@ -43,16 +43,14 @@ class UplinkMonitorTest {
   }
 
   @Test
-  void uplinkIsABottleneckWhileQueuesStandOrAfterAHandOver() {
-    queuesHaveStood(2000);
-    assertThat(uplink.isBottleneck()).isFalse();
+  void brokerStaysRelievedAfterItsQueuesHaveDrained() {
     queuesHaveStood(3000);
-    assertThat(uplink.isBottleneck()).isTrue();
-
     queuesHaveStood(0);
-    assertThat(uplink.isBottleneck()).isFalse();
+    assertThat(uplink.isRelieved()).isFalse();
+
     uplink.handedOver();
-    assertThat(uplink.isBottleneck()).isTrue();
+    assertThat(uplink.isRelieved()).isTrue();
+    assertThat(uplink.hasStandingQueues()).isFalse();
   }
 
   @Test
