@@ -33,7 +33,6 @@ import io.millrace.protocol.message.ReachedLimit;
 import io.millrace.protocol.message.ReplicaHealth;
 import io.millrace.protocol.message.ReplicaRole;
 import io.millrace.protocol.message.ReplicaStatus;
-import io.millrace.protocol.message.RetentionPlan;
 import io.millrace.protocol.message.SegmentStatus;
 import io.millrace.protocol.message.TopicSettings;
 import java.io.IOException;
@@ -151,14 +150,15 @@ public record StatusReport(
             .setHighWatermark(partition.highWatermark())
             .setReadableEnd(partition.readableEnd());
         if (request.hasPlannedSettings() && request.getSegmentsOf().equals(topic)) {
-          status.setRetentionPlan(planRetention(partition, request.getPlannedSettings()));
+          addRetentionPlan(partition, request.getPlannedSettings(), status);
         }
       }
     }
     return status.build();
   }
 
-  private RetentionPlan planRetention(Partition partition, TopicSettings settings) {
+  private void addRetentionPlan(
+      Partition partition, TopicSettings settings, ReplicaStatus.Builder status) {
     TopicEntry topic = metadataGroup.state().topic(partition.id().topicId());
     var policy =
         new RetentionPolicy(
@@ -174,12 +174,11 @@ public record StatusReport(
               .filter(segment -> segment.endOffset() <= start)
               .mapToLong(SegmentStats::bytes)
               .sum();
-      return RetentionPlan.newBuilder()
-          .setLogStartOffset(start)
-          .setFreedBytes(freed)
-          .setLaterBytes(Math.max(0, log.recordBytes() - readable - freed))
-          .setReadableBytes(readable)
-          .build();
+      status
+          .setPlannedStartOffset(start)
+          .setPlannedFreedBytes(freed)
+          .setPlannedLaterBytes(Math.max(0, log.recordBytes() - readable - freed))
+          .setPlannedReadableBytes(readable);
     } catch (IOException e) {
       throw new RejectedException(ErrorCode.STORAGE_ERROR, "Cannot read %s: %s", partition.id(), e);
     }

@@ -280,8 +280,9 @@ class KafkaGroupsIT {
         KafkaMessages.commit(group, "orders", 0, 40)
             .setMemberId(member.groupMetadata().memberId())
             .setGenerationIdOrMemberEpoch(member.groupMetadata().generationId());
+    int coordinatorPort = describe().coordinator().port();
     groups.reset(group, target, true).get();
-    try (var socket = new KafkaSocket(describe().coordinator().port())) {
+    try (var socket = new KafkaSocket(coordinatorPort)) {
       assertThat(KafkaTransactor.errorOf(socket.callUntilFinal(lateCommit, 9)))
           .isIn(Errors.UNKNOWN_MEMBER_ID, Errors.STALE_MEMBER_EPOCH);
     }

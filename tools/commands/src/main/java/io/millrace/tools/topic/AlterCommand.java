@@ -7,7 +7,6 @@ import io.millrace.inspect.Formats;
 import io.millrace.protocol.message.BrokerInfo;
 import io.millrace.protocol.message.MetadataResponse;
 import io.millrace.protocol.message.ReplicaStatus;
-import io.millrace.protocol.message.RetentionPlan;
 import io.millrace.protocol.message.TopicInfo;
 import io.millrace.protocol.message.TopicSettings;
 import io.millrace.protocol.topic.TopicSetting;
@@ -145,7 +144,7 @@ final class AlterCommand extends ClientCommand {
                 operations().planRetention(broker.getId(), topic, settings),
                 (found, status) ->
                     Stream.concat(found.stream(), status.getReplicasList().stream())
-                        .filter(ReplicaStatus::hasRetentionPlan)
+                        .filter(ReplicaStatus::hasPlannedStartOffset)
                         .toList());
       }
     }
@@ -153,10 +152,9 @@ final class AlterCommand extends ClientCommand {
         topic,
         "records",
         replicas.thenApply(all -> countFrom(all, ReplicaStatus::getLogStartOffset)),
-        replicas.thenApply(
-            all -> countFrom(all, each -> each.getRetentionPlan().getLogStartOffset())));
-    var now = replicas.thenApply(all -> total(all, RetentionPlan::getFreedBytes));
-    var later = replicas.thenApply(all -> total(all, RetentionPlan::getLaterBytes));
+        replicas.thenApply(all -> countFrom(all, ReplicaStatus::getPlannedStartOffset)));
+    var now = replicas.thenApply(all -> total(all, ReplicaStatus::getPlannedFreedBytes));
+    var later = replicas.thenApply(all -> total(all, ReplicaStatus::getPlannedLaterBytes));
     plan.add(topic, "disk space that returns now", null, now);
     plan.add(topic, "disk space that returns when the rest of its file expires", null, later);
     long maxBytes = settings.getMaxPartitionBytes();
@@ -165,7 +163,7 @@ final class AlterCommand extends ClientCommand {
           replicas.thenApply(
               all ->
                   all.stream()
-                      .filter(each -> each.getRetentionPlan().getReadableBytes() >= maxBytes)
+                      .filter(each -> each.getPlannedReadableBytes() >= maxBytes)
                       .map(ReplicaStatus::getPartition)
                       .distinct()
                       .count());
@@ -184,9 +182,8 @@ final class AlterCommand extends ClientCommand {
         .sum();
   }
 
-  private static String total(List<ReplicaStatus> replicas, ToLongFunction<RetentionPlan> bytes) {
-    return Formats.bytes(
-        replicas.stream().map(ReplicaStatus::getRetentionPlan).mapToLong(bytes).sum());
+  private static String total(List<ReplicaStatus> replicas, ToLongFunction<ReplicaStatus> bytes) {
+    return Formats.bytes(replicas.stream().mapToLong(bytes).sum());
   }
 
   /**
