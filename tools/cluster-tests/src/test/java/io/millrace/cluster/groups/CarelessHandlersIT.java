@@ -424,9 +424,10 @@ class CarelessHandlersIT {
             .collect(Collectors.groupingBy(id -> id % script.keys))
             .forEach((key, ids) -> assertThat(ids).as(name).isSorted());
       }
-      assertThat(stats)
-          .as(name)
-          .allMatch(each -> each.get().maxUnacknowledged() <= defaultPrefetch());
+      // In an outage that is reported, a queue leases more jobs from which to choose its trial.
+      int trialPrefetch = source != Source.GROUP && script.outageIsReported ? 256 : 0;
+      int limit = Math.max(defaultPrefetch(), trialPrefetch);
+      assertThat(stats).as(name).allMatch(each -> each.get().maxUnacknowledged() <= limit);
     }
 
     private int defaultPrefetch() {
