@@ -55,7 +55,7 @@
               <include>com.ongres.*:*</include>
             </includes>
           </artifactSet>
-          <!-- Packages that neither the client nor the rest of these libraries refer to. -->
+          <!-- Classes that neither the client nor the rest of these libraries refer to. -->
           <filters combine.children="append">
             <filter>
               <artifact>*:*</artifact>
@@ -72,6 +72,10 @@
                 <exclude>io/netty/handler/stream/**</exclude>
                 <exclude>io/netty/handler/timeout/**</exclude>
                 <exclude>io/netty/handler/traffic/**</exclude>
+                <exclude>io/netty/util/collection/Byte*</exclude>
+                <exclude>io/netty/util/collection/Char*</exclude>
+                <exclude>io/netty/util/collection/Long*</exclude>
+                <exclude>io/netty/util/collection/Short*</exclude>
               </excludes>
             </filter>
           </filters>
