@@ -156,6 +156,11 @@ public final class Replica implements RaftGroup {
     failure.restart(reason);
   }
 
+  /** Returns whether the replica has stopped because the leader no longer has its next entries. */
+  public boolean isTooFarBehind() {
+    return failure.isTooFarBehind();
+  }
+
   /** Returns the index of the last applied entry, including configuration entries. */
   public long jraftAppliedIndex() {
     try {

@@ -30,6 +30,7 @@ final class ReplicaFailure {
   private final HardStateStore hardState;
   private final Consumer<String> onFailure;
   private final AtomicBoolean failed = new AtomicBoolean();
+  private volatile boolean tooFarBehind;
 
   ReplicaFailure(ReplicaSpec spec, HardStateStore hardState, Consumer<String> onFailure) {
     this.spec = spec;
@@ -58,21 +59,27 @@ final class ReplicaFailure {
   /** A committed entry differs from the leader's, so no part of the log can be trusted. */
   void diverged(String reason) {
     Probe.mark(Mark.CORRUPTION);
-    failAs(StoredHealth.STORED_NO_VOTE, reason);
+    fail(
+        reason,
+        null,
+        () -> hardState.saveHealth(spec.groupId(), StoredHealth.STORED_NO_VOTE, reason));
   }
 
-  /** The log is intact, but the leader has deleted the entries that follow it. */
+  /**
+   * The log is intact, but the leader has deleted the entries that follow it. The replica is still
+   * fit to vote, so the owner saves this later, together with the end of the closed log.
+   */
   void tooFarBehind(String reason) {
-    failAs(StoredHealth.STORED_SUSPECT, reason);
+    fail(reason, null, () -> tooFarBehind = true);
+  }
+
+  boolean isTooFarBehind() {
+    return tooFarBehind;
   }
 
   /** Nothing is wrong with the data. */
   void restart(String reason) {
     fail(reason, null, () -> {});
-  }
-
-  private void failAs(StoredHealth health, String reason) {
-    fail(reason, null, () -> hardState.saveHealth(spec.groupId(), health, reason));
   }
 
   private void fail(String reason, @Nullable Exception cause, HealthChange health) {

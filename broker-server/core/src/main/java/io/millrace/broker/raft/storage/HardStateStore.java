@@ -264,11 +264,6 @@ public final class HardStateStore implements AutoCloseable {
                     .setReason(reason)));
   }
 
-  /** Records the value of {@link HardState#stoppedAt}. */
-  public void saveStoppedAt(String group, LastEntry entry) throws IOException {
-    await(change(group, record -> record.setStoppedAt(entry)));
-  }
-
   /** Saves the recovery points of several logs together. */
   public void saveRecoveryPoints(Map<String, RecoveryPoint> points) throws IOException {
     saveRecoveryPoints(points.keySet(), points::get);
@@ -300,23 +295,29 @@ public final class HardStateStore implements AutoCloseable {
   }
 
   /**
-   * Like {@link #saveSyncFailure}, for a replica that has acknowledged the entries after {@code
-   * point}, and must resync. This is one write, because a crash between two would leave a replica
-   * that neither votes nor knows where it has stopped. It could then not resync without a leader.
+   * Records that a replica must resync, and how far it may have acknowledged. This is one write,
+   * because a crash between two would leave a replica that neither votes nor knows where it has
+   * stopped. It could then not resync without a leader.
    *
    * @param stoppedAt see {@link HardState#stoppedAt}
+   * @param syncFailedAfter as for {@link #saveSyncFailure}, or null if no fsync has failed
    */
-  public void saveLostAcks(
-      String group, RecoveryPoint point, String reason, @Nullable LastEntry stoppedAt)
+  public void saveNeedsResync(
+      String group,
+      String reason,
+      @Nullable LastEntry stoppedAt,
+      @Nullable RecoveryPoint syncFailedAfter)
       throws IOException {
     await(
         change(
             group,
             record -> {
-              setSyncFailure(group, record, point);
               record.setHealth(StoredHealth.STORED_SUSPECT).setReason(reason).clearCorruptIndex();
               if (stoppedAt != null) {
                 record.setStoppedAt(stoppedAt);
+              }
+              if (syncFailedAfter != null) {
+                setSyncFailure(group, record, syncFailedAfter);
               }
             }));
   }

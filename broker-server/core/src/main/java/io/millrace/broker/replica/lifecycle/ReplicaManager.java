@@ -387,43 +387,37 @@ public final class ReplicaManager implements AutoCloseable {
   }
 
   private void replicaFailed(ReplicaSlot slot, String reason) {
-    PartitionLog log = requireNonNull(slot.replica).log();
+    Replica replica = requireNonNull(slot.replica);
     slot.reason = reason;
     slot.recordUptime(
         TimeUnit.NANOSECONDS.toMillis(Platform.current().nanoTime() - slot.startedNanos));
     closeFiles(slot);
-    if (stateOf(slot).health() == StoredHealth.STORED_SUSPECT && !log.failed()) {
-      saveLastEntry(slot, log);
-    }
-    // With fsync=always, nothing after the recovery point was acknowledged, so any log failure can
-    // be handled by truncating there. With other policies that could lose acknowledged entries.
-    // They truncate only after a failed fsync, and the replica must then resync.
-    boolean syncsBeforeAck = slot.spec.syncsBeforeAck(stateOf(slot));
-    if (syncsBeforeAck ? log.failed() : log.durabilityUnknown()) {
-      try {
-        if (!syncsBeforeAck && stateOf(slot).isHealthy()) {
-          hardState.saveLostAcks(
-              slot.spec.groupId(), log.recoveryPoint(), reason, lastEntry(slot, log));
-        } else {
-          hardState.saveSyncFailure(slot.spec.groupId(), log.recoveryPoint());
-        }
-      } catch (IOException e) {
-        // The store keeps the flag in memory, where ReplicaLoader will find it.
-        LOG.error("{}: failed to persist the fsync failure flag", slot.spec.displayName(), e);
-      }
+    try {
+      saveFailure(slot, replica, reason);
+    } catch (IOException e) {
+      // The store keeps the change in memory, where ReplicaLoader will find it.
+      LOG.error("{}: failed to persist the replica's failure", slot.spec.displayName(), e);
     }
     restartOrRepair(slot);
   }
 
-  /** Records how far a replica may have acknowledged, so that it can resync without a leader. */
-  private void saveLastEntry(ReplicaSlot slot, PartitionLog log) {
-    try {
-      LastEntry last = lastEntry(slot, log);
-      if (last != null) {
-        hardState.saveStoppedAt(slot.spec.groupId(), last);
-      }
-    } catch (IOException e) {
-      LOG.error("{}: failed to persist the end of the log", slot.spec.displayName(), e);
+  /** Records whether a stopped replica must truncate its log, and whether it must resync. */
+  private void saveFailure(ReplicaSlot slot, Replica replica, String reason) throws IOException {
+    PartitionLog log = replica.log();
+    // With fsync=always, nothing after the recovery point was acknowledged, so any log failure can
+    // be handled by truncating there. With other policies that could lose acknowledged entries.
+    // They truncate only after a failed fsync, and the replica must then resync.
+    boolean syncsBeforeAck = slot.spec.syncsBeforeAck(stateOf(slot));
+    boolean truncates = syncsBeforeAck ? log.failed() : log.durabilityUnknown();
+    boolean resyncs = (truncates && !syncsBeforeAck) || (replica.isTooFarBehind() && !log.failed());
+    if (resyncs && stateOf(slot).isHealthy()) {
+      hardState.saveNeedsResync(
+          slot.spec.groupId(),
+          reason,
+          lastEntry(slot, log),
+          truncates ? log.recoveryPoint() : null);
+    } else if (truncates) {
+      hardState.saveSyncFailure(slot.spec.groupId(), log.recoveryPoint());
     }
   }
 
