@@ -329,10 +329,13 @@ final class QueueSession implements RecordSource<Delivery>, Session {
     demand = records;
   }
 
-  /** Returns the number of records that are received, and settled, together. */
+  /** Returns the number of records that are received together. */
   int recordsPerRequest() {
-    return (lock.get(this::currentPrefetch) + Receiver.PIPELINE_DEPTH - 1)
-        / Receiver.PIPELINE_DEPTH;
+    return perRequest(lock.get(this::currentPrefetch));
+  }
+
+  private static int perRequest(int records) {
+    return (records + Receiver.PIPELINE_DEPTH - 1) / Receiver.PIPELINE_DEPTH;
   }
 
   private void receiveSoon() {
@@ -644,7 +647,7 @@ final class QueueSession implements RecordSource<Delivery>, Session {
     }
     var item = new Item(delivery, action, context.callbacks().newFuture());
     unsent.add(item);
-    if (unsent.size() >= recordsPerRequest() || (buffered.isEmpty() && taken.isEmpty())) {
+    if (unsent.size() >= perRequest(currentPrefetch()) || (buffered.isEmpty() && taken.isEmpty())) {
       flush();
     } else if (unsent.size() == 1) {
       context.schedule(() -> lock.run(() -> flushIfOldest(item)), LINGER_NANOS);
