@@ -352,11 +352,14 @@ public record TopicApis(BrokerServices broker, BrokerConfigs brokerConfigs) {
       boolean validateOnly,
       int timeoutMillis) {
     if (validateOnly) {
-      TopicSettingsRules.checkChanges(topic.overrides(), changes);
+      TopicChanges resolved =
+          TopicSettingsRules.withDefaults(
+              topic.overrides(), changes, brokerConfigs.topicDefaults());
+      TopicSettingsRules.checkChanges(topic.overrides(), resolved);
       return broker
           .metadata()
           .keyCheck()
-          .check(topic, changes, false)
+          .check(topic, resolved, false)
           .thenApply(result -> MetadataResults.toContext(result).build());
     }
     caller.audit("alter topic " + topic.name());
