@@ -231,7 +231,7 @@ public final class ClusterMetadata implements MetadataService {
         .thenApply(result -> alterResponse(name, partitions, result));
   }
 
-  /** Sets the source of the cluster's defaults for topics, which a module may keep. */
+  /** Sets where new topics get their default settings. The Kafka module stores them. */
   public void setTopicDefaults(Supplier<TopicSettings> defaults) {
     topicDefaults = defaults;
   }

@@ -4,6 +4,7 @@ import static java.util.Objects.requireNonNull;
 
 import com.google.protobuf.Message;
 import io.millrace.broker.cluster.message.MetadataCommand;
+import io.millrace.broker.cluster.metadata.message.ClassicGroupImage;
 import io.millrace.broker.cluster.metadata.message.UpdateGroup;
 import io.millrace.broker.cluster.metadata.state.ConsumerGroupEntry;
 import io.millrace.broker.cluster.metadata.state.MemberEntry;
@@ -483,14 +484,30 @@ final class ConsumerGroup {
     if (request != null) {
       adaptToFence(update, request.header());
     }
-    if (entry != null
-        && entry.usesConsumerProtocol()
-        && request == null
-        && !joining.hasKind(false)) {
-      update.setClassic(entry.classic()); // The group remains one of Kafka clients.
+    if (entry != null && entry.usesConsumerProtocol() && !joining.hasKind(false)) {
+      keepConsumerProtocol(update, requireNonNull(entry.classic()), request);
     }
     effects.add(
         new Effect.Propose(name, MetadataCommand.newBuilder().setUpdateGroup(update).build()));
+  }
+
+  /**
+   * Lets the group remain one of Kafka clients. Kafka has one describe request for each kind of
+   * group, and an admin client that tries both finds nothing if the kind changes in between.
+   */
+  private void keepConsumerProtocol(
+      UpdateGroup.Builder update,
+      ClassicGroupImage classic,
+      AdminOperation.@Nullable Request request) {
+    if (request == null) {
+      update.setClassic(classic);
+    } else if (!request.header().deletion()) {
+      update
+          .getClassicBuilder()
+          .setProtocolType(classic.getProtocolType())
+          .setConsumerProtocol(true)
+          .setResetAfterEpoch(epoch());
+    }
   }
 
   private void adaptToFence(UpdateGroup.Builder update, AdminRequest request) {

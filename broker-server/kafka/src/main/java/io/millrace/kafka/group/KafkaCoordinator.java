@@ -507,7 +507,10 @@ final class KafkaCoordinator
     return reads.run(reader, partitions.size(), () -> group.replicated.read(partitions));
   }
 
-  /** Deletes a group's offsets in partitions of a topic that no member reads, or says why not. */
+  /**
+   * Deletes a group's offsets in some partitions of a topic. Completes with Kafka's error code,
+   * which is {@code GROUP_SUBSCRIBED_TO_TOPIC} if a member reads the topic.
+   */
   CompletableFuture<Errors> deleteOffsets(
       String name, TopicEntry topic, Collection<PartitionKey> partitions) {
     return services

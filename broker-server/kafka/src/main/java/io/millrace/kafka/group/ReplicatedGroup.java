@@ -146,7 +146,8 @@ final class ReplicatedGroup {
         || appending
         || !image().getConsumerProtocol()
         || entry == null
-        || entry.epoch() <= epoch()) {
+        || entry.epoch() <= epoch()
+        || requireNonNull(entry.classic()).getResetAfterEpoch() >= epoch()) {
       return false;
     }
     update =

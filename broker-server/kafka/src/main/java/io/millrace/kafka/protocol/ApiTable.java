@@ -55,8 +55,9 @@ public final class ApiTable {
   }
 
   /**
-   * Adds an API that always fails, as it does in a Kafka broker without that feature. Clients such
-   * as franz-go take the first API that is missing for the age of the broker.
+   * Adds an API that always fails, as it does in a Kafka broker without that feature. It is listed
+   * all the same, because clients such as franz-go guess the broker's version from the first API
+   * that is missing.
    */
   public void addRejected(
       ApiKeys key, int minVersion, int maxVersion, Errors error, String reason) {

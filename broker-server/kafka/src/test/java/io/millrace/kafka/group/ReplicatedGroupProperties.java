@@ -267,6 +267,28 @@ class ReplicatedGroupProperties {
     assertThat(acknowledged).isEmpty();
   }
 
+  @Example
+  void consumerGroupIsLoadedAgainAfterAResetButNotAfterARebalance() {
+    Cluster cluster = new Cluster(new Random(1));
+    cluster.timesOut = false;
+    var image = ClassicGroupImage.newBuilder().setConsumerProtocol(true);
+    ReplicatedGroup group = cluster.load();
+    group.store(image.build());
+    cluster.drain();
+    cluster.rebalance();
+    assertThat(cluster.mustReload(group)).isFalse();
+
+    long epoch = cluster.entry.epoch();
+    var reset = cluster.entry.toCommand().setClassic(image.setResetAfterEpoch(epoch));
+    cluster.apply(reset.setExpectedEpoch(epoch).build());
+    cluster.rebalance();
+    assertThat(cluster.mustReload(group)).isTrue();
+
+    group = cluster.reload(group);
+    cluster.rebalance();
+    assertThat(cluster.mustReload(group)).isFalse();
+  }
+
   private static CompletableFuture<Void> commit(
       ReplicatedGroup group, long offset, Set<Long> acknowledged) {
     return group

@@ -280,9 +280,10 @@ class KafkaGroupsIT {
         KafkaMessages.commit(group, "orders", 0, 40)
             .setMemberId(member.groupMetadata().memberId())
             .setGenerationIdOrMemberEpoch(member.groupMetadata().generationId());
-    int coordinatorPort = describe().coordinator().port();
+    var kind = describe().type();
     groups.reset(group, target, true).get();
-    try (var socket = new KafkaSocket(coordinatorPort)) {
+    assertThat(describe().type()).isEqualTo(kind);
+    try (var socket = new KafkaSocket(describe().coordinator().port())) {
       assertThat(KafkaTransactor.errorOf(socket.callUntilFinal(lateCommit, 9)))
           .isIn(Errors.UNKNOWN_MEMBER_ID, Errors.STALE_MEMBER_EPOCH);
     }

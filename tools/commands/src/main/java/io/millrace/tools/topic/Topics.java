@@ -58,7 +58,7 @@ public final class Topics {
     }
   }
 
-  /** Counts the offsets in a topic. */
+  /** Returns the number of offsets from the start to the end of all partitions of a topic. */
   static CompletableFuture<Long> count(Admin admin, TopicDescription topic) {
     List<TopicPartition> all = Offsets.partitions(topic);
     return admin
