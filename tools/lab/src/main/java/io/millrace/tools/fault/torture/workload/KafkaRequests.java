@@ -93,6 +93,7 @@ final class KafkaRequests {
       case "INT16" -> (short) shape.number(path, Short.MAX_VALUE);
       case "INT32" -> (int) shape.number(path, Integer.MAX_VALUE);
       case "INT64" -> shape.number(path, Long.MAX_VALUE);
+      case "FLOAT64" -> (double) shape.number(path, Long.MAX_VALUE);
       case "UUID" -> Uuid.ZERO_UUID;
       case "BYTES" -> ByteBuffer.wrap(shape.bytes(path));
       case "RECORDS" -> MemoryRecords.readableRecords(shape.batch());
