@@ -21,6 +21,7 @@ import java.util.List;
  * @param corrupt the unreadable ranges in ascending order
  * @param joining whether the replica is new and not yet a member
  * @param logEndOffset the offset after the last readable record
+ * @param needsEveryVoter whether its latest configuration has only one or two voters, old or new
  */
 record PeerLog(
     int broker,
@@ -37,7 +38,8 @@ record PeerLog(
     List<Gap> corrupt,
     boolean joining,
     long logEndOffset,
-    CompactedInfo compacted) {
+    CompactedInfo compacted,
+    boolean needsEveryVoter) {
 
   PeerLog {
     corrupt = List.copyOf(corrupt);
@@ -69,7 +71,8 @@ record PeerLog(
             .toList(),
         response.getJoins(),
         response.getLogEndOffset(),
-        response.getCompacted());
+        response.getCompacted(),
+        response.getNeedsEveryVoter());
   }
 
   /**

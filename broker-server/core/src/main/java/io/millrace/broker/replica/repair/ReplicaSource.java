@@ -32,6 +32,7 @@ import java.util.Map;
 import java.util.Objects;
 import java.util.function.Consumer;
 import java.util.function.Function;
+import java.util.stream.IntStream;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -58,7 +59,7 @@ public final class ReplicaSource {
    *
    * @param replica the replica's peer id
    * @param joining whether the replica is new and not yet a member
-   * @param membersIndex index of the latest configuration entry, or 0 if unknown
+   * @param members the latest configuration entry, or an empty one if it is unknown
    * @param voting whether the replica participates in Raft
    * @param intact whether the log is free of known gaps
    * @param leaderTerm the term in which the replica is the confirmed leader, or 0
@@ -69,8 +70,7 @@ public final class ReplicaSource {
   public record Source(
       String replica,
       boolean joining,
-      long membersIndex,
-      long membersTerm,
+      ConfigurationAt members,
       ReadableLog log,
       boolean voting,
       boolean intact,
@@ -83,12 +83,10 @@ public final class ReplicaSource {
     /** Describes a replica that participates in Raft. */
     public static Source ofRunning(Replica replica) {
       long leaderTerm = replica.activeLeaderTerm();
-      ConfigurationAt configuration = replica.latestConfiguration();
       return new Source(
           replica.spec().self().toString(),
           false,
-          configuration.getIndex(),
-          configuration.getTerm(),
+          replica.latestConfiguration(),
           replica.log(),
           true,
           true,
@@ -104,8 +102,7 @@ public final class ReplicaSource {
       return new Source(
           spec.self().toString(),
           state.isJoining(),
-          0,
-          0,
+          ConfigurationAt.getDefaultInstance(),
           log,
           false,
           state.health() == StoredHealth.STORED_SUSPECT,
@@ -159,8 +156,9 @@ public final class ReplicaSource {
             .setPresent(true)
             .setReplica(source.replica())
             .setJoins(source.joining())
-            .setMembersIndex(source.membersIndex())
-            .setMembersTerm(source.membersTerm())
+            .setMembersIndex(source.members().getIndex())
+            .setMembersTerm(source.members().getTerm())
+            .setNeedsEveryVoter(needsEveryVoter(source.members()))
             .setVotes(source.voting())
             .setIntact(source.intact())
             .setTerm(source.term())
@@ -187,6 +185,13 @@ public final class ReplicaSource {
       state.setCompacted(open.compacted().info());
     }
     return state.build();
+  }
+
+  /** Returns whether the voters, or the old ones of a joint consensus, are only one or two. */
+  private static boolean needsEveryVoter(ConfigurationAt members) {
+    var configuration = members.getConfiguration();
+    return IntStream.of(configuration.getPeersCount(), configuration.getOldPeersCount())
+        .anyMatch(voters -> voters == 1 || voters == 2);
   }
 
   /** Reads entries after checking the preceding term, as AppendEntries does (Raft section 5.3). */

@@ -91,7 +91,9 @@ final class ResyncPlanner {
       return new Choice(bestVoter, false, "");
     }
     int voters = otherVoters.size() + 1;
-    if (voting.size() > voters / 2) {
+    // While a partition grows from one replica to three, the two new ones are healthy before they
+    // are members. They cannot elect a leader, so the old one must not wait for that.
+    if (voting.size() > voters / 2 && !voting.stream().allMatch(PeerLog::needsEveryVoter)) {
       return Choice.waitFor(
           "no leader yet; %d of %d replicas can elect one", voting.size(), voters);
     }

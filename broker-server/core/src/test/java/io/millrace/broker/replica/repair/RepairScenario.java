@@ -21,6 +21,7 @@ import io.millrace.broker.log.repair.CorruptLog;
 import io.millrace.broker.log.repair.SegmentRepair;
 import io.millrace.broker.log.segment.LogIdentity;
 import io.millrace.broker.raft.message.Checkpoint;
+import io.millrace.broker.raft.message.ConfigurationAt;
 import io.millrace.broker.raft.message.GroupConfiguration;
 import io.millrace.broker.raft.message.StoredHealth;
 import io.millrace.broker.raft.storage.CheckpointStore;
@@ -153,8 +154,7 @@ final class RepairScenario implements KillPoints.Scenario {
                     new ReplicaSource.Source(
                         PeerIds.of(LEADER, 0).toString(),
                         false,
-                        0,
-                        0,
+                        ConfigurationAt.getDefaultInstance(),
                         leader,
                         true,
                         true,
@@ -201,8 +201,7 @@ final class RepairScenario implements KillPoints.Scenario {
             new ReplicaSource.Source(
                 "",
                 false,
-                0,
-                0,
+                ConfigurationAt.getDefaultInstance(),
                 log,
                 health == StoredHealth.STORED_OK,
                 health != StoredHealth.STORED_NO_VOTE,

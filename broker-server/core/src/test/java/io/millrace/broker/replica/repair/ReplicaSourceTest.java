@@ -12,6 +12,7 @@ import io.millrace.broker.log.RecoveryHint;
 import io.millrace.broker.log.TestBatches;
 import io.millrace.broker.log.segment.LogIdentity;
 import io.millrace.broker.raft.message.Checkpoint;
+import io.millrace.broker.raft.message.ConfigurationAt;
 import io.millrace.broker.raft.storage.CheckpointStore;
 import io.millrace.protocol.message.PartitionDigestsRequest;
 import io.millrace.protocol.message.ReplicaCheckpointRequest;
@@ -43,7 +44,17 @@ class ReplicaSourceTest {
               disk,
               group ->
                   new ReplicaSource.Source(
-                      "b1:0:0", false, 1, 5, log, true, true, 5, 5, 4, failure -> {}, () -> {}));
+                      "b1:0:0",
+                      false,
+                      ConfigurationAt.getDefaultInstance(),
+                      log,
+                      true,
+                      true,
+                      5,
+                      5,
+                      4,
+                      failure -> {},
+                      () -> {}));
       assertThat(source.state("g").getLeads()).isFalse();
       assertThat(source.state("g").getVotes()).isTrue();
 
@@ -92,7 +103,17 @@ class ReplicaSourceTest {
               disk,
               group ->
                   new ReplicaSource.Source(
-                      "b1:0:0", false, 1, 5, log, true, true, 5, 5, 4, failure -> {}, () -> {}));
+                      "b1:0:0",
+                      false,
+                      ConfigurationAt.getDefaultInstance(),
+                      log,
+                      true,
+                      true,
+                      5,
+                      5,
+                      4,
+                      failure -> {},
+                      () -> {}));
       ByteArrayOutputStream parts = new ByteArrayOutputStream();
       long index = 0;
       long readsOfTheFirst = 0;

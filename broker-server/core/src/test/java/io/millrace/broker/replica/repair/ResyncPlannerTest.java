@@ -5,6 +5,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import io.millrace.broker.log.segment.EpochTable;
 import io.millrace.broker.raft.message.LastEntry;
 import io.millrace.protocol.message.CompactedInfo;
+import io.millrace.protocol.message.ReplicaStateResponse;
 import java.util.ArrayList;
 import java.util.List;
 import net.jqwik.api.Arbitraries;
@@ -42,7 +43,8 @@ class ResyncPlannerTest {
         List.of(),
         false,
         0,
-        CompactedInfo.getDefaultInstance());
+        CompactedInfo.getDefaultInstance(),
+        false);
   }
 
   private static ResyncPlanner.Choice choose(
@@ -66,7 +68,8 @@ class ResyncPlannerTest {
         List.of(),
         false,
         0,
-        CompactedInfo.getDefaultInstance());
+        CompactedInfo.getDefaultInstance(),
+        false);
   }
 
   @Example
@@ -109,6 +112,28 @@ class ResyncPlannerTest {
     assertThat(choice.source()).isNull();
     assertThat(choice.complete()).isFalse();
     assertThat(choice.reason()).contains("no leader yet; 2 of 3");
+  }
+
+  @Example
+  void onlyVoterDoesNotWaitForAnElectionAmongReplicasThatAreNotMembersYet() {
+    var added =
+        ReplicaStateResponse.newBuilder()
+            .setPresent(true)
+            .setVotes(true)
+            .setIntact(true)
+            .setLastIndex(5)
+            .setLastTerm(2)
+            .setNeedsEveryVoter(true)
+            .build();
+    PeerLog second = PeerLog.of(2, added);
+
+    assertThat(choose(local(true, 9, 2), OTHERS, List.of(second, PeerLog.of(3, added))).complete())
+        .isTrue();
+    assertThat(choose(local(true, 9, 2), OTHERS, List.of(second, peer(3, true, true, 0, 9, 2))))
+        .as("broker 3 knows three voters, and may be their leader")
+        .extracting(ResyncPlanner.Choice::reason)
+        .asString()
+        .contains("no leader yet");
   }
 
   @Example
@@ -228,7 +253,8 @@ class ResyncPlannerTest {
             List.of(),
             false,
             0,
-            CompactedInfo.getDefaultInstance());
+            CompactedInfo.getDefaultInstance(),
+            false);
 
     long keep = ResyncPlanner.lastCommonIndex(local, source);
     long first = Math.max(ownFirst, sourceFirst);
