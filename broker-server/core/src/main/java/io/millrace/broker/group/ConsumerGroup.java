@@ -492,8 +492,9 @@ final class ConsumerGroup {
   }
 
   /**
-   * Lets the group remain one of Kafka clients. Kafka has one describe request for each kind of
-   * group, and an admin client that tries both finds nothing if the kind changes in between.
+   * Keeps the group's kind, "consumer" (KIP-848), unless the group is being deleted. A reset drops
+   * only its classic members. Kafka has one describe request for each kind of group, and an admin
+   * client that tries both finds nothing if the kind changes in between.
    */
   private void keepConsumerProtocol(
       UpdateGroup.Builder update,

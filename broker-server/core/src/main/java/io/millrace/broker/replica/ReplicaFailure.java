@@ -66,8 +66,9 @@ final class ReplicaFailure {
   }
 
   /**
-   * The log is intact, but the leader has deleted the entries that follow it. The replica is still
-   * fit to vote, so the owner saves this later, together with the end of the closed log.
+   * The log is intact, but the leader has deleted the entries that follow it. Nothing is saved
+   * here, because such a replica may safely vote again after a crash. The owner saves that it must
+   * resync once the log is closed, in one write with the log's last entry.
    */
   void tooFarBehind(String reason) {
     fail(reason, null, () -> tooFarBehind = true);

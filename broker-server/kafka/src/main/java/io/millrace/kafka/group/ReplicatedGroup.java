@@ -136,7 +136,8 @@ final class ReplicatedGroup {
 
   /**
    * Continues from a newer entry in which the native coordinator has changed only the members.
-   * Loading the group again instead would fail the commits that wait, in every rebalance.
+   * Loading the group again instead would fail the commits that wait, in every rebalance. An entry
+   * after a reset is not followed, because the reset has changed the offsets too.
    *
    * @return whether there was such an entry
    */
