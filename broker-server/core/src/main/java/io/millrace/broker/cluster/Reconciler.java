@@ -34,6 +34,7 @@ import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
+import java.util.function.BooleanSupplier;
 import java.util.function.LongSupplier;
 import java.util.function.Predicate;
 import org.jspecify.annotations.Nullable;
@@ -81,6 +82,12 @@ public final class Reconciler {
 
   /** Number of directories created between checks for shutdown. */
   private static final int CREATE_BATCH_SIZE = 64;
+
+  /**
+   * After this time, the deletion of topics gives way to newer metadata, and continues in the next
+   * pass. Otherwise a new topic would wait until hundreds of old partitions are deleted.
+   */
+  static final long DELETION_MILLIS = 100;
 
   static final long REPORT_TIMEOUT_MILLIS = 10_000;
 
@@ -144,7 +151,7 @@ public final class Reconciler {
     List<ReplicaId> removed = removedHere(state);
     report(
         "removed",
-        current ? delete(removed, local::discard) : List.of(),
+        current ? delete(removed, local::discard, () -> false) : List.of(),
         MetadataCommands::replicasRemoved);
 
     Set<ReplicaId> running = local.running();
@@ -168,7 +175,13 @@ public final class Reconciler {
 
     Set<ReplicaId> directories = local.directories();
     Set<ReplicaId> deleted = deletedHere(state, directories);
-    report("removed", delete(deleted, this::deleteWithTopic), MetadataCommands::replicasRemoved);
+    long untilMillis = nowMillis.getAsLong() + DELETION_MILLIS;
+    BooleanSupplier givesWay =
+        () -> nowMillis.getAsLong() >= untilMillis && metadata.state().index() > state.index();
+    report(
+        "removed",
+        delete(deleted, this::deleteWithTopic, givesWay),
+        MetadataCommands::replicasRemoved);
     if (current && !stopped) {
       quarantineUnknown(state, directories);
     }
@@ -409,11 +422,15 @@ public final class Reconciler {
     void delete(ReplicaId id) throws IOException;
   }
 
-  /** Deletes replicas and returns those to report as removed. */
-  private List<ReplicaId> delete(Collection<ReplicaId> replicas, Deletion deletion) {
+  /** Deletes replicas until it has to give way, and returns those to report as removed. */
+  private List<ReplicaId> delete(
+      Collection<ReplicaId> replicas, Deletion deletion, BooleanSupplier givesWay) {
     List<ReplicaId> deleted = new ArrayList<>();
     for (ReplicaId id : replicas) {
-      if (!stopped && !reported.containsKey(id) && retries.isDue(id, nowMillis.getAsLong())) {
+      if (stopped || givesWay.getAsBoolean()) {
+        break;
+      }
+      if (!reported.containsKey(id) && retries.isDue(id, nowMillis.getAsLong())) {
         try {
           deletion.delete(id);
           notStarted.remove(id);

@@ -38,6 +38,7 @@ final class FakeReplicas implements LocalReplicas {
   final Map<ReplicaId, IOException> startFailures = new HashMap<>();
   volatile int starts;
   int deletions;
+  Runnable onDelete = () -> {};
   boolean ledElsewhere;
 
   /** Steps until the process dies; negative = never. Each step counts twice: before and after. */
@@ -190,6 +191,7 @@ final class FakeReplicas implements LocalReplicas {
 
   @Override
   public void stopAndDelete(ReplicaId id) {
+    onDelete.run();
     point();
     running.remove(id);
     marks.remove(id);

@@ -11,10 +11,12 @@ import io.millrace.broker.cluster.metadata.state.ReplicaId;
 import io.millrace.broker.datadir.LocalBroker;
 import java.io.IOException;
 import java.util.ArrayList;
+import java.util.Collections;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
 import java.util.UUID;
+import java.util.concurrent.atomic.AtomicInteger;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 
@@ -352,6 +354,30 @@ class ReconcilerTest {
     int submitted = metadata.submitted.size();
     pass();
     assertThat(metadata.submitted).hasSize(submitted);
+  }
+
+  @Test
+  void aNewTopicDoesNotWaitForTheDeletionOfALargeOne() {
+    metadata.commit(Commands.create("orders", ORDERS, Collections.nCopies(100, List.of(2))));
+    pass();
+    pass();
+    metadata.commit(Commands.delete("orders", ORDERS));
+    var next = new ReplicaId(new UUID(8, 8), 0, 0);
+    var deletedFirst = new AtomicInteger();
+    replicas.onDelete =
+        () -> {
+          clock.advance(Reconciler.DELETION_MILLIS / 2);
+          if (!replicas.running().contains(next) && deletedFirst.incrementAndGet() == 10) {
+            metadata.commit(Commands.create("next", next.topicId(), List.of(2)));
+          }
+        };
+
+    pass();
+    pass();
+    pass();
+
+    assertThat(deletedFirst).hasValueBetween(10, 20);
+    assertThat(replicas.directories()).containsExactly(next);
   }
 
   @Test
