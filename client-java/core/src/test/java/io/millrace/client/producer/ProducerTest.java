@@ -192,6 +192,25 @@ class ProducerTest {
     assertThat(stuck).isNotDone();
   }
 
+  /** Checks only that the batches take at least some time, which a slow machine cannot break. */
+  @Test
+  void partialBatchesWaitForAFullWindowButNotForever() {
+    cluster.createTopic("wide", 90);
+    Producer<byte[], byte[]> producer =
+        client.producer(ProducerConfig.builder().linger(Duration.ZERO).build());
+    get(producer.send(to("wide", 0, "connects")));
+    cluster.script(
+        (broker, kind, request) -> kind == ApiKind.PRODUCE ? new Fault.Silence(true) : Fault.NONE);
+
+    long start = System.nanoTime();
+    for (int partition = 0; partition < 90; partition += 3) { // These have the same leader.
+      producer.send(to("wide", partition, "x".repeat(100 << 10)));
+    }
+    await().until(() -> cluster.endOffsets("wide").stream().mapToLong(end -> end).sum() == 1 + 30);
+
+    assertThat(Duration.ofNanos(System.nanoTime() - start)).isGreaterThan(Duration.ofMillis(500));
+  }
+
   @Test
   void partialBatchesOfOnePartitionAreNotPipelined() {
     Producer<byte[], byte[]> producer =

@@ -10,6 +10,7 @@ import io.millrace.client.internal.util.Ticks;
 import io.millrace.client.producer.ProducerConfig;
 import io.millrace.common.MillraceException;
 import java.util.ArrayList;
+import java.util.Comparator;
 import java.util.HashMap;
 import java.util.HashSet;
 import java.util.List;
@@ -23,11 +24,12 @@ import java.util.concurrent.TimeUnit;
  *
  * <p>A broker's cost is mostly per batch, so batches grow with its load, as in Nagle's algorithm
  * (RFC 896): a partial batch waits for the response to the broker's previous request. Then all the
- * broker's batches leave in one request, as soon as the oldest has lingered long enough.
+ * broker's batches leave together, as soon as the oldest has lingered long enough, and as far as
+ * its {@link SendWindow} allows. The partition that has not sent for the longest time goes first.
  *
- * <p>The wait for the broker is limited, so that a slow partition delays only those whose batches
- * shared its request. The wait for the partition's own previous batch is not limited. Otherwise an
- * overload would feed itself:
+ * <p>The wait for the broker is limited, so that a slow partition does not stop the broker's
+ * others. The wait for the partition's own previous batch is not limited. Otherwise an overload
+ * would feed itself:
  *
  * <pre>
  * the broker falls behind, and acks take 250 ms
@@ -38,7 +40,7 @@ import java.util.concurrent.TimeUnit;
 final class BatchScheduler {
 
   /** An attempt without a response for this long triggers a metadata refresh. */
-  private static final long STALL_NANOS = TimeUnit.MILLISECONDS.toNanos(500);
+  static final long STALL_NANOS = TimeUnit.MILLISECONDS.toNanos(500);
 
   /** Interval between checks of the delivery timeout. */
   private static final long EXPIRY_INTERVAL_NANOS = TimeUnit.MILLISECONDS.toNanos(10);
@@ -57,7 +59,6 @@ final class BatchScheduler {
   private final List<PartitionQueue> active = new ArrayList<>();
   private final Map<Integer, Long> throttledUntil = new HashMap<>();
   private long nextExpiryNanos;
-  private int firstQueue;
 
   private boolean needsMetadata;
 
@@ -144,15 +145,17 @@ final class BatchScheduler {
     }
     expire(now);
     long next = redirectStalled(now);
-    firstQueue = (firstQueue + 1) % active.size();
+    active.sort(Comparator.comparingLong(queue -> queue.lastSentNanos));
     Set<Integer> dueBrokers = dueBrokers(now);
     boolean more = true;
     while (more) {
       more = false;
-      for (int i = 0; i < active.size(); i++) {
-        PartitionQueue queue = active.get((firstQueue + i) % active.size());
+      for (PartitionQueue queue : active) {
+        int leader = leader(queue);
         boolean due =
-            queue.state.idle() && (dueBrokers.contains(leader(queue)) || dueNanos(queue) <= now);
+            queue.state.idle()
+                && (dueBrokers.contains(leader) || dueNanos(queue) <= now)
+                && requests.window(leader).nextSendNanos(now) <= now;
         more |= sendOne(queue, now, due ? now : flushNanos);
       }
       requests.sendAll(now);
@@ -262,6 +265,7 @@ final class BatchScheduler {
       return false;
     }
     requests.add(leader, address, batch, now);
+    queue.lastSentNanos = now;
     return true;
   }
 
@@ -284,7 +288,7 @@ final class BatchScheduler {
     if (metadata.view().broker(leader) == null || state.suspectsLeader()) {
       needsMetadata = true;
     }
-    long due = dueNanos(queue);
+    long due = Math.max(dueNanos(queue), requests.window(leader).nextSendNanos(now));
     if (due > now) {
       next = Math.min(next, due);
     }

@@ -72,6 +72,9 @@ final class PartitionQueue {
   /** Whether the oldest unacknowledged batch is overdue. Set by the sender thread. */
   volatile boolean stalled;
 
+  /** When a batch was last sent, or 0. Sender thread only. */
+  long lastSentNanos;
+
   /**
    * @param onActive called under this queue's lock when an idle queue receives a batch
    */
@@ -209,7 +212,7 @@ final class PartitionQueue {
   }
 
   /** One large record fills a batch, which then has no reason to wait for a second. */
-  private boolean isFull(ProducerBatch batch) {
+  boolean isFull(ProducerBatch batch) {
     return batch.closed || !batch.hasSpaceFor(1, batchBytes);
   }
 

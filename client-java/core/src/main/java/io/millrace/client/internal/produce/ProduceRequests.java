@@ -25,7 +25,7 @@ import java.util.concurrent.TimeUnit;
 final class ProduceRequests {
 
   /** A larger request would only delay the acknowledgement of its first batches. */
-  private static final int MAX_REQUEST_BYTES = 2 << 20;
+  static final int MAX_REQUEST_BYTES = 1 << 20;
 
   /** The part of the broker's frame limit that is reserved for headers. */
   private static final int HEADER_RESERVE_BYTES = 64 << 10;
@@ -45,6 +45,7 @@ final class ProduceRequests {
   private final ProducerConfig config;
   private final Map<Integer, OpenRequest> open = new HashMap<>();
   private final Map<Integer, ProduceAttempt> latest = new HashMap<>();
+  private final Map<Integer, SendWindow> windows = new HashMap<>();
 
   ProduceRequests(Sender sender, ClientContext context, ProducerConfig config) {
     this.sender = sender;
@@ -53,6 +54,7 @@ final class ProduceRequests {
   }
 
   void add(int broker, BrokerAddress address, ProducerBatch batch, long now) {
+    window(broker).sent(batch, now);
     if (batch.queue.state.isRetrying()) {
       send(broker, address, List.of(batch), now);
       return;
@@ -79,7 +81,12 @@ final class ProduceRequests {
     return latest.containsKey(broker);
   }
 
+  SendWindow window(int broker) {
+    return windows.computeIfAbsent(broker, b -> new SendWindow());
+  }
+
   void completed(ProduceAttempt attempt) {
+    attempt.batches.forEach(window(attempt.broker)::ended);
     latest.remove(attempt.broker, attempt);
   }
 
