@@ -30,7 +30,7 @@ final class Scalars {
       Map.ofEntries(
           Map.entry(byte[].class, Serdes.bytes()),
           Map.entry(String.class, Serdes.string()),
-          Map.entry(ByteBuffer.class, Serdes.builtIn(Scalars::contentOf, ByteBuffer::wrap)),
+          Map.entry(ByteBuffer.class, Serdes.of(Scalars::contentOf, ByteBuffer::wrap)),
           binary(
               Boolean.class,
               1,

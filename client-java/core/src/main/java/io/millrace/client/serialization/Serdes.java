@@ -5,6 +5,7 @@ import static java.util.Objects.requireNonNull;
 
 import io.millrace.client.errors.DeserializationException;
 import io.millrace.client.internal.util.Checks;
+import io.millrace.client.internal.util.OnlyReads;
 import io.millrace.client.producer.ProducerRecord;
 import io.millrace.common.Header;
 import java.io.IOException;
@@ -104,18 +105,31 @@ public final class Serdes {
     };
   }
 
-  /** Like {@link #of}, for a deserializer that can fail only because of its bytes. */
+  /** Like {@link #of}, for a deserializer that only reads its bytes, and fails only for them. */
   static <T> Serde<T> builtIn(Function<T, byte[]> serializer, Deserializer<T> deserializer) {
-    return of(
-        serializer,
-        bytes -> {
-          try {
-            return deserializer.deserialize(bytes);
-          } catch (IOException | RuntimeException e) {
-            throw new DeserializationException(
-                "cannot deserialize " + bytes.length + " bytes: " + e.getMessage(), e);
-          }
-        });
+    return new BuiltIn<>(serializer, deserializer);
+  }
+
+  private record BuiltIn<T>(Function<T, byte[]> serializer, Deserializer<T> deserializer)
+      implements Serde<T>, OnlyReads {
+
+    @Override
+    public byte @Nullable [] serialize(@Nullable T value) {
+      return value == null ? null : serializer.apply(value);
+    }
+
+    @Override
+    public @Nullable T deserialize(byte @Nullable [] bytes) {
+      if (bytes == null) {
+        return null;
+      }
+      try {
+        return deserializer.deserialize(bytes);
+      } catch (IOException | RuntimeException e) {
+        throw new DeserializationException(
+            "cannot deserialize " + bytes.length + " bytes: " + e.getMessage(), e);
+      }
+    }
   }
 
   /**

@@ -152,7 +152,7 @@ public final class PollingConsumer<K, V> extends AbstractGroupMember<K, V>
   private void decodeNew(List<PendingRecord> batch, List<ConsumerRecord<K, V>> out) {
     for (int i = 0; i < batch.size(); i++) {
       try {
-        out.add(batch.get(i).decode(decoder));
+        out.add(batch.get(i).decodeForPoll(decoder));
       } catch (Exception | StackOverflowError e) {
         Failure failure = Failure.classify(e, config.failurePolicy().classifier());
         int index = i;

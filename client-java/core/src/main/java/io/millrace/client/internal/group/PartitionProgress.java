@@ -47,6 +47,9 @@ final class PartitionProgress {
 
   /** Returns whether a previous owner has already processed the record. */
   boolean isInherited(long offset) {
+    if (inherited.isEmpty()) {
+      return false; // Saves boxing the offset of every record.
+    }
     Map.Entry<Long, Long> range = inherited.floorEntry(offset);
     return range != null && offset < range.getValue();
   }

@@ -65,7 +65,18 @@ public final class PendingRecord extends HeldRecord {
 
   /** Returns the record for one attempt. Called without the session lock. */
   public <K, V> ConsumerRecord<K, V> decode(RecordDecoder<K, V> decoder) throws IOException {
-    ConsumerRecord<K, V> decoded = decoder.decode(record, failures + 1);
+    return remember(decoder.decode(record, failures + 1));
+  }
+
+  /**
+   * See {@link RecordDecoder#decodeForPoll}. Not for a record that has waited in its key's queue:
+   * that queue may still be filed under the array that the application would get.
+   */
+  public <K, V> ConsumerRecord<K, V> decodeForPoll(RecordDecoder<K, V> decoder) throws IOException {
+    return remember(decoder.decodeForPoll(record, failures + 1));
+  }
+
+  private <K, V> ConsumerRecord<K, V> remember(ConsumerRecord<K, V> decoded) {
     if (partition.manualAck) {
       delivered = new WeakReference<>(decoded);
     }

@@ -2,8 +2,11 @@ package io.millrace.client.internal.handle;
 
 import io.millrace.client.consumer.ConsumerRecord;
 import io.millrace.client.internal.util.Checks;
+import io.millrace.client.internal.util.OnlyReads;
 import io.millrace.client.internal.util.TextHeaders;
+import io.millrace.client.serialization.JsonSerde;
 import io.millrace.client.serialization.Serde;
+import io.millrace.client.serialization.Serdes;
 import io.millrace.common.Header;
 import java.io.IOException;
 import java.io.UncheckedIOException;
@@ -11,8 +14,9 @@ import java.util.List;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Turns a stored record into the one that the application sees. Each call works on a copy of the
- * bytes, so nothing that a serde or a handler changes can reach a retry or a dead letter.
+ * Turns a stored record into the one that the application sees. Nothing that a serde or a handler
+ * changes can reach a retry or a dead letter, because the application's code gets a copy of the
+ * bytes. Our own serdes only read, so each attempt lets them read the stored bytes again.
  */
 public record RecordDecoder<K, V>(Serde<K> keySerde, Serde<V> valueSerde) {
 
@@ -29,7 +33,40 @@ public record RecordDecoder<K, V>(Serde<K> keySerde, Serde<V> valueSerde) {
    */
   public ConsumerRecord<K, V> decode(ConsumerRecord<byte[], byte[]> stored, int attempt)
       throws IOException {
-    List<Header> storedHeaders = copy(stored.storedHeaders());
+    return deserialize(
+        stored,
+        onlyReads(keySerde) ? stored.key() : copy(stored.key()),
+        onlyReads(valueSerde) ? stored.value() : copy(stored.value()),
+        copy(stored.storedHeaders()),
+        attempt);
+  }
+
+  /**
+   * Like {@link #decode}, for a poll. Once the serdes have succeeded, the stored record is not
+   * needed again. So the application may keep its arrays, unless a serde could change them first.
+   */
+  public ConsumerRecord<K, V> decodeForPoll(ConsumerRecord<byte[], byte[]> stored, int attempt)
+      throws IOException {
+    return changesNothing(keySerde) && changesNothing(valueSerde)
+        ? deserialize(stored, stored.key(), stored.value(), stored.storedHeaders(), attempt)
+        : decode(stored, attempt);
+  }
+
+  private static boolean onlyReads(Serde<?> serde) {
+    return serde instanceof OnlyReads || serde instanceof JsonSerde;
+  }
+
+  private static boolean changesNothing(Serde<?> serde) {
+    return Serdes.bytes().equals(serde) || onlyReads(serde);
+  }
+
+  private ConsumerRecord<K, V> deserialize(
+      ConsumerRecord<byte[], byte[]> stored,
+      byte @Nullable [] key,
+      byte @Nullable [] value,
+      List<Header> storedHeaders,
+      int attempt)
+      throws IOException {
     List<Header> headers = TextHeaders.forwardable(storedHeaders);
     try {
       return new ConsumerRecord<>(
@@ -37,8 +74,8 @@ public record RecordDecoder<K, V>(Serde<K> keySerde, Serde<V> valueSerde) {
           stored.partition(),
           stored.offset(),
           stored.timestampMillis(),
-          keySerde.deserialize(stored.topic(), headers, copy(stored.key())),
-          valueSerde.deserialize(stored.topic(), headers, copy(stored.value())),
+          keySerde.deserialize(stored.topic(), headers, key),
+          valueSerde.deserialize(stored.topic(), headers, value),
           headers,
           storedHeaders,
           attempt);

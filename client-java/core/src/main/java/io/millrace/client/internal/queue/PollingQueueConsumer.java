@@ -68,7 +68,8 @@ public final class PollingQueueConsumer<K, V> implements QueueConsumer<K, V>, St
       List<Delivery> decoded = new ArrayList<>(deliveries.size());
       for (Delivery delivery : deliveries) {
         try {
-          records.add(LeasedRecord.decode(session, delivery, decoder));
+          var record = decoder.decodeForPoll(delivery.record, delivery.count);
+          records.add(new LeasedRecord<>(session, delivery, record));
           decoded.add(delivery);
         } catch (Exception | StackOverflowError e) {
           Failure failure = Failure.classify(e, config.classifier());
