@@ -22,6 +22,7 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
+import java.util.Collections;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
@@ -46,6 +47,11 @@ final class CompareBench extends ClientCommand {
 
   /** Short, because a run at peak writes hundreds of megabytes per second. */
   private static final Duration THROUGHPUT_RUN = Duration.ofSeconds(5);
+
+  /** A side is warm once compiling has taken less of its CPU time than this, in several runs. */
+  private static final double WARM_PERCENT = 5;
+
+  private static final int WARM_RUNS = 3;
 
   private final LatencyPlot plot = new LatencyPlot();
   private final List<Comparison> finished = new ArrayList<>();
@@ -86,8 +92,10 @@ final class CompareBench extends ClientCommand {
   @Option(
       names = "--warm-up",
       paramLabel = "TIME",
-      description = "Time for unmeasured pairs at the start. Default: 60s")
-  private Duration warmUp = Duration.ofSeconds(60);
+      description =
+          "Longest warm-up of a scenario. With --kafka-pids on Linux, it ends once both sides have"
+              + " nearly stopped compiling. Otherwise the first scenario takes all of it. Default: 10m")
+  private Duration warmUp = Duration.ofMinutes(10);
 
   @Option(
       names = "--report",
@@ -158,19 +166,36 @@ final class CompareBench extends ClientCommand {
         .orElseThrow(() -> new UsageException("there is no process %d on this machine", pid));
   }
 
-  /** Discards one pair, or as many as the warm-up takes if this is the first scenario. */
+  /**
+   * Discards short pairs until both sides are warm. Kafka's JVMs compile for minutes longer than
+   * Millrace's, so a fixed, short warm-up would flatter Millrace.
+   */
   private void warmUp(Scenario scenario, Contender millrace, Contender kafka)
       throws InterruptedException {
     millrace.prepare();
     kafka.prepare();
     Progress progress = progress();
     Stopwatch elapsed = Stopwatch.start();
+    Duration run = Collections.min(List.of(durationOf(scenario), THROUGHPUT_RUN));
+    int warmRuns = 0;
+    progress.show("warming up");
     do {
-      progress.show("warming up: %s", elapsed);
-      millrace.run(durationOf(scenario));
-      kafka.run(durationOf(scenario));
-    } while (finished.isEmpty() && !elapsed.hasElapsed(warmUp));
+      millrace.replaceTopicIfLarge();
+      kafka.replaceTopicIfLarge();
+      Double ours = millrace.run(run).get(Metric.COMPILING);
+      Double theirs = kafka.run(run).get(Metric.COMPILING);
+      if (ours == null || theirs == null) {
+        warmRuns = finished.isEmpty() ? 0 : WARM_RUNS;
+        progress.show("warming up: %s", elapsed);
+      } else {
+        warmRuns = Math.max(ours, theirs) < WARM_PERCENT ? warmRuns + 1 : 0;
+        progress.show(
+            "warming up: %s; compiling takes %.0f%% of Millrace's CPU time and %.0f%% of Kafka's",
+            elapsed, ours, theirs);
+      }
+    } while (warmRuns < WARM_RUNS && !elapsed.hasElapsed(warmUp));
     progress.clear();
+    progress.step("warmed up for %s", elapsed);
   }
 
   private Comparison measure(Scenario scenario, Contender millrace, Contender kafka)

@@ -1,6 +1,8 @@
 package io.millrace.tools.bench;
 
 import io.millrace.client.producer.ProducerConfig;
+import io.millrace.inspect.Formats;
+import io.millrace.tools.cli.CommandException;
 import io.millrace.tools.cli.Stopwatch;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -11,7 +13,11 @@ import java.util.UUID;
 import org.HdrHistogram.Histogram;
 
 /**
- * Runs one {@link Scenario} repeatedly against one system, on a topic that it creates and deletes.
+ * Runs one {@link Scenario} repeatedly against one system, on topics that it creates and deletes.
+ *
+ * <p>A long warm-up at peak would fill the disk, so it replaces the topic whenever that has grown
+ * large. Retention would not do: Kafka applies it only every five minutes, and it could delete what
+ * a lagging consumer has yet to read.
  */
 final class Contender implements AutoCloseable {
   /** A backlog must span several polls, because the first one is not measured. */
@@ -20,14 +26,23 @@ final class Contender implements AutoCloseable {
   /** The rest is not read, because fetches of exhausted partitions wait for new records. */
   private static final double MEASURED_BACKLOG = 0.8;
 
-  private final String topic = uniqueName();
+  private static final long MAX_TOPIC_BYTES = 4L << 30;
+
+  /** The disk space that must remain after a run. */
+  private static final long RESERVE_BYTES = 1L << 30;
+
   private final Driver driver;
   private final CpuMeter meter;
   private final Scenario scenario;
   private final ProducerConfig config;
-  private final Trial trial;
+  private final Runnable checkSignal;
   private final CommitLoad commits;
   private final List<LatencySeries> latencies = new ArrayList<>();
+  private String topic;
+  private Trial trial;
+
+  /** The bytes that the last run has written per second, on all replicas together. */
+  private double bytesPerSecond;
 
   /** Creates the topic. {@code checkSignal} is called often, and throws to end the run. */
   Contender(
@@ -37,8 +52,14 @@ final class Contender implements AutoCloseable {
     this.meter = meter;
     this.scenario = scenario;
     this.config = config;
-    trial = new Trial(driver.name(), config, checkSignal);
+    this.checkSignal = checkSignal;
     commits = new CommitLoad(scenario, config, checkSignal);
+    createTopic();
+  }
+
+  private void createTopic() throws InterruptedException {
+    topic = uniqueName();
+    trial = new Trial(driver.name(), config, checkSignal);
     driver.createTopic(topic, scenario);
   }
 
@@ -48,6 +69,7 @@ final class Contender implements AutoCloseable {
 
   /** Passes a record through every partition, then stores the backlog if there is one. */
   void prepare() throws InterruptedException {
+    requireSpace(scenario.backlog() * scenario.valueBytes() * scenario.replicas(), "--backlog");
     trial.startSending(
         driver.sender(topic, scenario.partitions(), config),
         new Trial.Load(scenario.valueBytes(), scenario.keyed() ? Long.MAX_VALUE : 0));
@@ -64,7 +86,31 @@ final class Contender implements AutoCloseable {
     if (scenario.transactions() > 0) {
       return commit(duration);
     }
-    return scenario.backlog() > 0 ? readBacklog() : stream(duration);
+    if (scenario.backlog() > 0) {
+      return readBacklog();
+    }
+    requireSpace((long) (bytesPerSecond * duration.toMillis() / 1e3), "--duration");
+    return stream(duration);
+  }
+
+  void replaceTopicIfLarge() throws InterruptedException {
+    if (scenario.backlog() == 0 && trial.acked() * scenario.valueBytes() > MAX_TOPIC_BYTES) {
+      trial.close();
+      driver.deleteTopic(topic);
+      createTopic();
+      prepare();
+    }
+  }
+
+  /** Assumes that the replicas share one disk, and adds a margin of 50%. */
+  private void requireSpace(long expectedBytes, String option) throws InterruptedException {
+    long needed = expectedBytes * 3 / 2 + RESERVE_BYTES;
+    long free = driver.freeBytes();
+    if (free < needed) {
+      throw new CommandException(
+          "the next run needs %s of disk space, but %s has %s; free some, or lower %s",
+          Formats.bytes(needed), driver.name(), Formats.bytes(free), option);
+    }
   }
 
   /** Returns the latency over time of the last runs. The scenario must have a fixed rate. */
@@ -86,6 +132,7 @@ final class Contender implements AutoCloseable {
 
   private Map<Metric, Double> stream(Duration duration) throws InterruptedException {
     OptionalLong roundsBefore = driver.rounds(topic);
+    long batchesBefore = trial.batches();
     CpuMeter.Sample start = meter.sample();
     if (scenario.hasFixedRate()) {
       var series = new LatencySeries(System.nanoTime(), duration);
@@ -94,6 +141,11 @@ final class Contender implements AutoCloseable {
     }
     Trial.Phase run = trial.send(Long.MAX_VALUE, duration, scenario.rate());
     Map<Metric, Double> metrics = meter.since(start, run.records());
+    bytesPerSecond = 1e9 * run.bytes() * scenario.replicas() / run.nanos();
+    if (scenario.keyed() && scenario.partitions() >= BatchCounter.MIN_PARTITIONS) {
+      long batches = Math.max(1, trial.batches() - batchesBefore);
+      metrics.put(Metric.BATCH_RECORDS, (double) run.records() / batches);
+    }
     if (roundsBefore.isPresent()) {
       double rounds = driver.rounds(topic).orElseThrow() - roundsBefore.getAsLong();
       metrics.put(Metric.ROUNDS, rounds / run.records());

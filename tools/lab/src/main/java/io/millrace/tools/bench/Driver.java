@@ -19,6 +19,9 @@ interface Driver {
     return OptionalLong.empty();
   }
 
+  /** Returns the free disk space of the broker that has the least. */
+  long freeBytes() throws InterruptedException;
+
   Sender sender(String topic, int partitions, ProducerConfig config);
 
   Committer committer(String topic, String transactionalId, ProducerConfig config);
@@ -36,6 +39,9 @@ interface Driver {
      */
     void send(Integer partition, byte[] key, byte[] value, Consumer<Throwable> done)
         throws InterruptedException;
+
+    /** Returns the number of acknowledged batches; see {@link BatchCounter}. */
+    long batches();
 
     @Override
     void close();

@@ -13,6 +13,7 @@ import org.apache.kafka.clients.admin.NewTopic;
 import org.apache.kafka.clients.consumer.KafkaConsumer;
 import org.apache.kafka.clients.producer.KafkaProducer;
 import org.apache.kafka.clients.producer.ProducerRecord;
+import org.apache.kafka.common.Node;
 import org.apache.kafka.common.serialization.ByteArrayDeserializer;
 import org.apache.kafka.common.serialization.ByteArraySerializer;
 
@@ -64,6 +65,18 @@ final class KafkaDriver implements Driver, AutoCloseable {
     Calls.await(admin.deleteTopics(List.of(topic)).all(), requestTimeout);
   }
 
+  /** Brokers before Kafka 3.3 do not report their free space (KIP-827). */
+  @Override
+  public long freeBytes() throws InterruptedException {
+    var nodes = Calls.await(admin.describeCluster().nodes(), requestTimeout);
+    var described = admin.describeLogDirs(nodes.stream().map(Node::id).toList());
+    return Calls.await(described.allDescriptions(), requestTimeout).values().stream()
+        .flatMap(directories -> directories.values().stream())
+        .flatMapToLong(directory -> directory.usableBytes().stream())
+        .min()
+        .orElse(Long.MAX_VALUE);
+  }
+
   private KafkaProducer<byte[], byte[]> producer(
       int partitions, ProducerConfig config, String transactionalIdOrNull) {
     // Kafka allocates every batch at its full size, so partly filled ones need additional memory.
@@ -87,11 +100,23 @@ final class KafkaDriver implements Driver, AutoCloseable {
   @Override
   public Sender sender(String topic, int partitions, ProducerConfig config) {
     var producer = producer(partitions, config, null);
+    var counter = new BatchCounter();
     return new Sender() {
       @Override
       public void send(Integer partition, byte[] key, byte[] value, Consumer<Throwable> done) {
         producer.send(
-            new ProducerRecord<>(topic, partition, key, value), (ack, error) -> done.accept(error));
+            new ProducerRecord<>(topic, partition, key, value),
+            (ack, error) -> {
+              if (error == null) {
+                counter.acked(ack.partition());
+              }
+              done.accept(error);
+            });
+      }
+
+      @Override
+      public long batches() {
+        return counter.batches();
       }
 
       @Override

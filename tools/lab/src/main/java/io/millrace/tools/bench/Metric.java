@@ -24,6 +24,8 @@ enum Metric {
   END_TO_END_P99("endToEndP99Millis"),
   /** Time to a new group's first record, in ms. */
   JOIN("joinMillis"),
+  /** The mean size of the producer's batches, in records; see {@link BatchCounter}. */
+  BATCH_RECORDS("recordsPerBatch"),
   /** CPU time of all brokers per record, in microseconds. */
   BROKER_CPU("brokerCpuMicros"),
   /** Raft entries per record, including offset commits. Millrace only. */
@@ -32,6 +34,8 @@ enum Metric {
   ROUND_CPU("brokerCpuMicrosPerRound"),
   /** CPU time of the clients per record, in microseconds. */
   CLIENT_CPU("clientCpuMicros"),
+  /** The part of the brokers' and clients' CPU time that their JIT compilers took, in percent. */
+  COMPILING("compilingPercent"),
   /** Cores used by the other, idle cluster during the run. */
   OTHER_CLUSTER("otherClusterCores");
 

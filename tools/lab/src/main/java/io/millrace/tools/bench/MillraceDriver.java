@@ -9,8 +9,10 @@ import io.millrace.client.producer.ProducerRecord;
 import io.millrace.client.serialization.Serdes;
 import io.millrace.inspect.Calls;
 import io.millrace.inspect.ClusterOperations;
+import io.millrace.protocol.message.BrokerStatusResponse;
 import io.millrace.tools.topic.Topics;
 import java.time.Duration;
+import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
@@ -45,21 +47,36 @@ record MillraceDriver(MillraceClient client, Duration requestTimeout) implements
   @Override
   public OptionalLong rounds(String topic) throws InterruptedException {
     Map<Integer, Long> lastIndexes = new HashMap<>();
-    for (var broker : Calls.await(client.admin().describeCluster(), requestTimeout).brokers()) {
-      if (!broker.reachable()) {
-        continue;
-      }
-      var status = ClusterOperations.of(client.admin()).brokerStatus(broker.id());
-      Calls.await(status, requestTimeout).getReplicasList().stream()
-          .filter(replica -> replica.getTopic().equals(topic))
-          .forEach(each -> lastIndexes.merge(each.getPartition(), each.getLastIndex(), Math::max));
-    }
+    statuses().stream()
+        .flatMap(status -> status.getReplicasList().stream())
+        .filter(replica -> replica.getTopic().equals(topic))
+        .forEach(each -> lastIndexes.merge(each.getPartition(), each.getLastIndex(), Math::max));
     return OptionalLong.of(lastIndexes.values().stream().mapToLong(Long::longValue).sum());
+  }
+
+  @Override
+  public long freeBytes() throws InterruptedException {
+    return statuses().stream()
+        .mapToLong(status -> status.getDisk().getFreeBytes())
+        .min()
+        .orElse(Long.MAX_VALUE);
+  }
+
+  private List<BrokerStatusResponse> statuses() throws InterruptedException {
+    List<BrokerStatusResponse> statuses = new ArrayList<>();
+    for (var broker : Calls.await(client.admin().describeCluster(), requestTimeout).brokers()) {
+      if (broker.reachable()) {
+        var status = ClusterOperations.of(client.admin()).brokerStatus(broker.id());
+        statuses.add(Calls.await(status, requestTimeout));
+      }
+    }
+    return statuses;
   }
 
   @Override
   public Sender sender(String topic, int partitions, ProducerConfig config) {
     var producer = client.producer(config);
+    var counter = new BatchCounter();
     return new Sender() {
       @Override
       public void send(Integer partition, byte[] key, byte[] value, Consumer<Throwable> done)
@@ -68,7 +85,20 @@ record MillraceDriver(MillraceClient client, Duration requestTimeout) implements
         if (partition != null) {
           record = record.withPartition(partition);
         }
-        producer.send(record).whenComplete((ack, error) -> done.accept(error));
+        producer
+            .send(record)
+            .whenComplete(
+                (ack, error) -> {
+                  if (error == null) {
+                    counter.acked(ack.partition());
+                  }
+                  done.accept(error);
+                });
+      }
+
+      @Override
+      public long batches() {
+        return counter.batches();
       }
 
       @Override

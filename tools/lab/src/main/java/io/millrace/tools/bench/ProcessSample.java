@@ -31,29 +31,47 @@ record ProcessSample(
 
   /** Samples the process whose {@code /proc/PID} directory is given. */
   static ProcessSample take(Path process, long nanos) throws IOException {
-    String stat = Files.readString(process.resolve("stat"));
-    String[] fields = stat.substring(stat.lastIndexOf(')') + 1).strip().split(" +");
-    long ticks = Long.parseLong(fields[USER_TICKS]) + Long.parseLong(fields[SYSTEM_TICKS]);
+    double cpuSeconds = cpuSeconds(Files.readString(process.resolve("stat")));
     long rssKib = field(Files.readString(process.resolve("status")), "VmRSS");
     long written = field(Files.readString(process.resolve("io")), "write_bytes");
-    return new ProcessSample(nanos, ticks / TICKS_PER_SECOND, rssKib, written, threads(process));
+    return new ProcessSample(nanos, cpuSeconds, rssKib, written, threads(process, "status"));
   }
 
-  private static Map<Path, String> threads(Path process) throws IOException {
-    var statuses = new HashMap<Path, String>();
+  /** Returns the CPU seconds of each thread of a JVM's JIT compiler. Idle ones may exit. */
+  static Map<Path, Double> compilerSeconds(Path process) throws IOException {
+    var seconds = new HashMap<Path, Double>();
+    threads(process, "stat")
+        .forEach(
+            (thread, stat) -> {
+              if (stat.contains(" CompilerThre)")) { // Linux truncates the name.
+                seconds.put(thread, cpuSeconds(stat));
+              }
+            });
+    return seconds;
+  }
+
+  private static double cpuSeconds(String stat) {
+    String[] fields = stat.substring(stat.lastIndexOf(')') + 1).strip().split(" +");
+    long ticks = Long.parseLong(fields[USER_TICKS]) + Long.parseLong(fields[SYSTEM_TICKS]);
+    return ticks / TICKS_PER_SECOND;
+  }
+
+  /** Returns the contents of one file of each thread. */
+  private static Map<Path, String> threads(Path process, String file) throws IOException {
+    var contents = new HashMap<Path, String>();
     try (var threads = Files.newDirectoryStream(process.resolve("task"))) {
       for (Path thread : threads) {
         try {
-          statuses.put(thread, Files.readString(thread.resolve("status")));
+          contents.put(thread, Files.readString(thread.resolve(file)));
         } catch (IOException e) {
           // A thread may exit after it was listed.
-          if (Files.exists(thread.resolve("status"))) {
+          if (Files.exists(thread.resolve(file))) {
             throw e;
           }
         }
       }
     }
-    return statuses;
+    return contents;
   }
 
   private static long field(String text, String name) {

@@ -85,7 +85,7 @@ final class Trial implements AutoCloseable {
     new Random(0).nextBytes(random);
   }
 
-  /** From now on, a record is in flight until this consumer has it. */
+  /** From now on, a phase ends only when this consumer has all of its records. */
   void consumeInBackground(Supplier<Driver.Receiver> receivers) {
     consumer = Threads.start("millrace-bench-consumer", () -> consume(receivers));
   }
@@ -99,6 +99,10 @@ final class Trial implements AutoCloseable {
     return acked.get();
   }
 
+  long batches() {
+    return sender.batches();
+  }
+
   long received() {
     return received.get();
   }
@@ -108,7 +112,7 @@ final class Trial implements AutoCloseable {
     for (int partition = 0; partition < partitions; partition++) {
       send(partition, System.nanoTime());
     }
-    awaitInFlight(0);
+    awaitDelivered();
   }
 
   /**
@@ -128,7 +132,7 @@ final class Trial implements AutoCloseable {
       send(null, due);
       count++;
     }
-    awaitInFlight(0);
+    awaitDelivered();
     return endPhase(count, count * load.valueBytes(), elapsed);
   }
 
@@ -137,7 +141,7 @@ final class Trial implements AutoCloseable {
     Stopwatch elapsed = Stopwatch.start();
     for (long i = 0; i < records; i++) {
       send(null, System.nanoTime());
-      awaitInFlight(0);
+      awaitDelivered();
     }
     return endPhase(records, records * load.valueBytes(), elapsed);
   }
@@ -177,7 +181,8 @@ final class Trial implements AutoCloseable {
 
   private void send(Integer partition, long dueNanos) throws InterruptedException {
     // The same limit for every system bounds the time that an overloaded one needs to catch up.
-    awaitInFlight(config.bufferBytes() / (load.valueBytes() + RECORD_OVERHEAD_BYTES));
+    // Unread records do not count, or a lagging consumer would shrink the producer's batches.
+    await(acked, config.bufferBytes() / (load.valueBytes() + RECORD_OVERHEAD_BYTES));
     int from = (int) (sent * load.valueBytes() % RANDOM_BYTES);
     byte[] value = Arrays.copyOfRange(random, from, from + load.valueBytes());
     if (value.length >= Long.BYTES) {
@@ -217,26 +222,31 @@ final class Trial implements AutoCloseable {
     endToEndMicros.recordValue((System.nanoTime() - ByteBuffer.wrap(value).getLong()) / 1_000);
   }
 
-  private void awaitInFlight(long maxRecords) throws InterruptedException {
-    if (inFlight() > maxRecords
-        && !Waits.until(config.deliveryTimeout(), 1, () -> inFlight() <= maxRecords)) {
-      throw timedOut(inFlight(), config.deliveryTimeout());
+  private void awaitDelivered() throws InterruptedException {
+    await(acked, 0);
+    if (consumer != null) {
+      await(received, 0);
     }
   }
 
-  /** Returns the number of unacknowledged or unconsumed records. Throws if a client has failed. */
-  private long inFlight() throws InterruptedException {
+  /** Waits until a count is at most {@code maxBehind} below that of the sent records. */
+  private void await(AtomicLong count, long maxBehind) throws InterruptedException {
+    if (behind(count) > maxBehind
+        && !Waits.until(config.deliveryTimeout(), 1, () -> behind(count) <= maxBehind)) {
+      throw timedOut(behind(count), config.deliveryTimeout());
+    }
+  }
+
+  /** Returns how many of the sent records the count lacks. Throws if a client has failed. */
+  private long behind(AtomicLong count) throws InterruptedException {
     onProgress.run();
     if (sendError != null) {
       throw new CommandException("a send to %s failed: %s", system, sendError.getMessage());
     }
-    if (consumer == null) {
-      return sent - acked.get();
-    }
-    if (consumer.isDone()) {
+    if (consumer != null && consumer.isDone()) {
       Calls.await(consumer, Duration.ZERO);
     }
-    return sent - Math.min(acked.get(), received.get());
+    return sent - count.get();
   }
 
   private CommandException timedOut(long records, Duration limit) {

@@ -59,6 +59,8 @@ class ResourceUsageTest {
     assertThat(self.rssKib()).isGreaterThan(1_024);
     assertThat(self.cpuSeconds()).isPositive();
     assertThat(self.threadStatus()).hasSizeGreaterThan(1);
+    assertThat(ProcessSample.compilerSeconds(Path.of("/proc/self")).values())
+        .anyMatch(seconds -> seconds > 0);
   }
 
   @Test

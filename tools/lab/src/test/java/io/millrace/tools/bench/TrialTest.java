@@ -9,6 +9,7 @@ import java.nio.ByteBuffer;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.Consumer;
 import org.junit.jupiter.api.Test;
 
@@ -16,6 +17,7 @@ class TrialTest {
   private final Trial trial = new Trial("the fake", ProducerConfig.builder().build(), () -> {});
   private final List<Long> keys = new ArrayList<>();
   private Throwable sendError;
+  private Runnable onSend = () -> {};
 
   private final Driver.Sender sender =
       new Driver.Sender() {
@@ -23,6 +25,12 @@ class TrialTest {
         public void send(Integer partition, byte[] key, byte[] value, Consumer<Throwable> done) {
           keys.add(ByteBuffer.wrap(key).getLong());
           done.accept(sendError);
+          onSend.run();
+        }
+
+        @Override
+        public long batches() {
+          return keys.size();
         }
 
         @Override
@@ -47,6 +55,23 @@ class TrialTest {
     trial.startSending(sender, new Trial.Load(100, 3));
 
     assertThat(trial.send(Long.MAX_VALUE, Duration.ofMillis(50), 100).records()).isBetween(1L, 5L);
+  }
+
+  @Test
+  void laggingConsumerDoesNotHoldBackTheProducer() throws InterruptedException {
+    var config = ProducerConfig.builder().batchBytes(1_000).bufferBytes(1_000);
+    var sent = new AtomicInteger();
+    Driver.Receiver readsOnlyAtTheEnd = (timeout, action) -> sent.compareAndSet(50, 0) ? 50 : 0;
+    try (var small =
+        new Trial("the fake", config.deliveryTimeout(Duration.ofSeconds(30)).build(), () -> {})) {
+      onSend = sent::incrementAndGet;
+      small.startSending(sender, new Trial.Load(100, 3));
+      small.consumeInBackground(() -> readsOnlyAtTheEnd);
+
+      small.send(50, ThroughputBench.NO_TIME_LIMIT, 0);
+
+      assertThat(small.received()).isEqualTo(50);
+    }
   }
 
   @Test
