@@ -105,7 +105,10 @@ public final class Serdes {
     };
   }
 
-  /** Like {@link #of}, for a deserializer that only reads its bytes, and fails only for them. */
+  /**
+   * Like {@link #of}, but the consumer passes the bytes without copying them. The deserializer must
+   * not change them, and it may throw only if they are malformed.
+   */
   static <T> Serde<T> builtIn(Function<T, byte[]> serializer, Deserializer<T> deserializer) {
     return new BuiltIn<>(serializer, deserializer);
   }

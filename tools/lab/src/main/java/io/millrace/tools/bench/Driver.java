@@ -29,19 +29,21 @@ interface Driver {
   /** Joins a new consumer group that has default settings and reads from the start. */
   Receiver receiver(String topic, String group);
 
+  /** Receives the outcome of one send. */
+  interface Callback {
+    /** The error is null on success. Only then is the partition valid. */
+    void completed(int partition, Throwable error);
+  }
+
   /** An idempotent producer. */
   interface Sender extends AutoCloseable {
     /**
      * Sends a record, and blocks while the buffer is full.
      *
      * @param partition null to let the producer choose
-     * @param done receives null on success, or else the error
      */
-    void send(Integer partition, byte[] key, byte[] value, Consumer<Throwable> done)
+    void send(Integer partition, byte[] key, byte[] value, Callback callback)
         throws InterruptedException;
-
-    /** Returns the number of acknowledged batches; see {@link BatchCounter}. */
-    long batches();
 
     @Override
     void close();

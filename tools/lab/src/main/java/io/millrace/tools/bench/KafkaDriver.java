@@ -100,23 +100,12 @@ final class KafkaDriver implements Driver, AutoCloseable {
   @Override
   public Sender sender(String topic, int partitions, ProducerConfig config) {
     var producer = producer(partitions, config, null);
-    var counter = new BatchCounter();
     return new Sender() {
       @Override
-      public void send(Integer partition, byte[] key, byte[] value, Consumer<Throwable> done) {
+      public void send(Integer partition, byte[] key, byte[] value, Callback callback) {
         producer.send(
             new ProducerRecord<>(topic, partition, key, value),
-            (ack, error) -> {
-              if (error == null) {
-                counter.acked(ack.partition());
-              }
-              done.accept(error);
-            });
-      }
-
-      @Override
-      public long batches() {
-        return counter.batches();
+            (ack, error) -> callback.completed(error == null ? ack.partition() : -1, error));
       }
 
       @Override

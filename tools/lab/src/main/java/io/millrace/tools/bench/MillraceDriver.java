@@ -76,10 +76,9 @@ record MillraceDriver(MillraceClient client, Duration requestTimeout) implements
   @Override
   public Sender sender(String topic, int partitions, ProducerConfig config) {
     var producer = client.producer(config);
-    var counter = new BatchCounter();
     return new Sender() {
       @Override
-      public void send(Integer partition, byte[] key, byte[] value, Consumer<Throwable> done)
+      public void send(Integer partition, byte[] key, byte[] value, Callback callback)
           throws InterruptedException {
         var record = ProducerRecord.of(topic, key, value);
         if (partition != null) {
@@ -88,17 +87,7 @@ record MillraceDriver(MillraceClient client, Duration requestTimeout) implements
         producer
             .send(record)
             .whenComplete(
-                (ack, error) -> {
-                  if (error == null) {
-                    counter.acked(ack.partition());
-                  }
-                  done.accept(error);
-                });
-      }
-
-      @Override
-      public long batches() {
-        return counter.batches();
+                (ack, error) -> callback.completed(error == null ? ack.partition() : -1, error));
       }
 
       @Override

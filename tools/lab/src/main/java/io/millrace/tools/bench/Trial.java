@@ -56,6 +56,7 @@ final class Trial implements AutoCloseable {
   private final Recorder endToEndMicros = new Recorder(3);
   private final AtomicLong acked = new AtomicLong();
   private final AtomicLong received = new AtomicLong();
+  private final BatchCounter batchCounter = new BatchCounter();
   private Driver.Sender sender;
   private Load load;
   private byte[] random;
@@ -100,7 +101,7 @@ final class Trial implements AutoCloseable {
   }
 
   long batches() {
-    return sender.batches();
+    return batchCounter.batches();
   }
 
   long received() {
@@ -193,11 +194,12 @@ final class Trial implements AutoCloseable {
             ? null
             : ByteBuffer.allocate(Long.BYTES).putLong(sent % load.keys()).array();
     sent++;
-    sender.send(partition, key, value, error -> onAck(dueNanos, error));
+    sender.send(partition, key, value, (chosen, error) -> onAck(dueNanos, chosen, error));
   }
 
-  private void onAck(long dueNanos, Throwable error) {
+  private void onAck(long dueNanos, int partition, Throwable error) {
     if (error == null) {
+      batchCounter.acked(partition);
       long nanos = System.nanoTime() - dueNanos;
       latencyMicros.recordValue(nanos / 1_000);
       if (series != null) {

@@ -10,7 +10,6 @@ import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.atomic.AtomicInteger;
-import java.util.function.Consumer;
 import org.junit.jupiter.api.Test;
 
 class TrialTest {
@@ -22,15 +21,10 @@ class TrialTest {
   private final Driver.Sender sender =
       new Driver.Sender() {
         @Override
-        public void send(Integer partition, byte[] key, byte[] value, Consumer<Throwable> done) {
+        public void send(Integer partition, byte[] key, byte[] value, Driver.Callback callback) {
           keys.add(ByteBuffer.wrap(key).getLong());
-          done.accept(sendError);
+          callback.completed(keys.size() / 4, sendError);
           onSend.run();
-        }
-
-        @Override
-        public long batches() {
-          return keys.size();
         }
 
         @Override
@@ -48,6 +42,15 @@ class TrialTest {
     assertThat(second.bytes()).isEqualTo(300);
     assertThat(second.latencyMicros().getTotalCount()).isEqualTo(3);
     assertThat(keys).containsExactly(0L, 1L, 2L, 0L, 1L);
+  }
+
+  @Test
+  void countsABatchWheneverThePartitionOfTheAcksChanges() throws InterruptedException {
+    trial.startSending(sender, new Trial.Load(100, 3));
+
+    trial.send(10, ThroughputBench.NO_TIME_LIMIT, 0);
+
+    assertThat(trial.batches()).isEqualTo(3);
   }
 
   @Test

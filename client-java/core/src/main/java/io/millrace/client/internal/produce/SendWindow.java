@@ -18,7 +18,10 @@ import java.util.Map;
  */
 final class SendWindow {
 
-  /** Two requests, so that the broker has one to work on while the next is on its way. */
+  /**
+   * The size of the window. It holds two requests of the largest size, so that the broker has one
+   * to work on while the next is on its way.
+   */
   static final int BYTES = 2 * ProduceRequests.MAX_REQUEST_BYTES;
 
   /** When each counted batch was sent, oldest first. */
