@@ -143,6 +143,10 @@
               <shadedPattern>io.millrace.embedded.shaded.jraft</shadedPattern>
             </relocation>
             <relocation>
+              <pattern>io.millrace.pools</pattern>
+              <shadedPattern>io.millrace.embedded.shaded.pools</shadedPattern>
+            </relocation>
+            <relocation>
               <pattern>io.millrace.protocol</pattern>
               <shadedPattern>io.millrace.embedded.shaded.protocol</shadedPattern>
             </relocation>

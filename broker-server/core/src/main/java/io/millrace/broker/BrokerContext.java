@@ -18,7 +18,7 @@ import io.millrace.broker.io.DiskSpace;
 import io.millrace.broker.peer.NetworkFaults;
 import io.millrace.broker.time.ClockFile;
 import io.millrace.broker.time.ClusterClock;
-import io.millrace.jraft.RaftPools;
+import io.millrace.pools.RaftPools;
 import io.millrace.protocol.batch.BatchPermit;
 import io.millrace.protocol.message.ReachedLimit;
 import io.netty.util.Timer;

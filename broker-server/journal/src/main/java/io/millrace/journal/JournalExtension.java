@@ -7,7 +7,7 @@ import io.millrace.broker.Extension;
 import io.millrace.broker.config.ConfigKey;
 import io.millrace.broker.io.Disk;
 import io.millrace.broker.io.DiskSpace;
-import io.millrace.jraft.RaftPools;
+import io.millrace.pools.RaftPools;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.util.List;

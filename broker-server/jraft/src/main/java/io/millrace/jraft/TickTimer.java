@@ -1,6 +1,7 @@
 package io.millrace.jraft;
 
 import com.google.errorprone.annotations.concurrent.GuardedBy;
+import io.millrace.pools.RaftPools;
 import java.util.ArrayDeque;
 import java.util.ArrayList;
 import java.util.Deque;

@@ -10,6 +10,7 @@ import com.alipay.sofa.jraft.util.NamedThreadFactory;
 import com.alipay.sofa.jraft.util.ThreadPoolUtil;
 import com.alipay.sofa.jraft.util.ThreadPoolsFactory;
 import com.lmax.disruptor.RingBuffer;
+import io.millrace.pools.RaftPools;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;

@@ -7,6 +7,7 @@ import static org.awaitility.Awaitility.await;
 import com.lmax.disruptor.ExceptionHandler;
 import com.lmax.disruptor.RingBuffer;
 import com.lmax.disruptor.dsl.ProducerType;
+import io.millrace.pools.WorkerPool;
 import java.util.ArrayList;
 import java.util.Collections;
 import java.util.List;

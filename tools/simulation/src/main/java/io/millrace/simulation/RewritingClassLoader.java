@@ -30,7 +30,7 @@ final class RewritingClassLoader extends ClassLoader {
    * descriptions of topics and queues with the first copy.
    */
   private static final Pattern REWRITTEN =
-      Pattern.compile("(com.alipay.sofa.jraft|io.millrace.(jraft|client(?!.admin)))\\..*");
+      Pattern.compile("(com.alipay.sofa.jraft|io.millrace.(jraft|pools|client(?!.admin)))\\..*");
 
   /** Leaves out the marks, because scenarios and results carry them from one copy to the other. */
   private static final Pattern COPIED =

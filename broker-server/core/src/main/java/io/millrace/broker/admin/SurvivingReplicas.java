@@ -6,7 +6,7 @@ import com.alipay.sofa.jraft.entity.PeerId;
 import io.millrace.broker.cluster.metadata.state.PartitionEntry;
 import io.millrace.broker.cluster.metadata.state.RaftMember;
 import io.millrace.broker.cluster.metadata.state.ReplicaEntry;
-import io.millrace.broker.raft.transport.PeerIds;
+import io.millrace.broker.jraft.PeerIds;
 import io.millrace.protocol.message.EntryRange;
 import io.millrace.protocol.message.ReplicaStateResponse;
 import io.millrace.protocol.message.SurvivingReplica;

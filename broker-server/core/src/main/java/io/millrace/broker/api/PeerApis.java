@@ -12,7 +12,7 @@ import io.millrace.broker.cluster.metadata.state.MetadataResults;
 import io.millrace.broker.cluster.metadata.state.RaftGroupId;
 import io.millrace.broker.common.RejectedException;
 import io.millrace.broker.common.Uuids;
-import io.millrace.broker.raft.transport.RaftTransport;
+import io.millrace.broker.jraft.RaftTransport;
 import io.millrace.common.ErrorCode;
 import io.millrace.protocol.frame.ApiKind;
 import io.millrace.protocol.frame.Errors;

@@ -4,7 +4,7 @@ import io.millrace.broker.common.FatalErrorHandler;
 import io.millrace.broker.log.FetchSlice;
 import io.millrace.broker.net.OrderedProtocol.Exchange;
 import io.millrace.broker.net.OrderedProtocol.Response;
-import io.millrace.jraft.RaftPools;
+import io.millrace.pools.RaftPools;
 import io.netty.buffer.ByteBuf;
 import io.netty.buffer.Unpooled;
 import io.netty.channel.ChannelHandlerContext;

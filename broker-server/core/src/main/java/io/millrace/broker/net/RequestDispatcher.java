@@ -10,7 +10,7 @@ import io.millrace.broker.common.FatalErrorHandler;
 import io.millrace.broker.common.RejectedException;
 import io.millrace.broker.common.SharedBudget;
 import io.millrace.common.ErrorCode;
-import io.millrace.jraft.RaftPools;
+import io.millrace.pools.RaftPools;
 import io.millrace.protocol.frame.ApiKind;
 import io.millrace.protocol.frame.Frame;
 import io.millrace.protocol.frame.Frames;

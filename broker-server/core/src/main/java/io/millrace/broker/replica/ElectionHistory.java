@@ -4,7 +4,7 @@ import com.alipay.sofa.jraft.entity.LogId;
 import com.alipay.sofa.jraft.rpc.RpcRequests.RequestVoteRequest;
 import com.alipay.sofa.jraft.rpc.RpcRequests.RequestVoteResponse;
 import com.google.errorprone.annotations.concurrent.GuardedBy;
-import io.millrace.broker.raft.transport.PeerIds;
+import io.millrace.broker.jraft.PeerIds;
 import io.millrace.jraft.NodeHooks;
 import io.millrace.protocol.message.ElectionStep;
 import io.millrace.protocol.message.ElectionStep.Kind;
@@ -61,7 +61,7 @@ public final class ElectionHistory {
    * Adds a step, unless it has already happened since the leader last changed. While it is denied,
    * a replica asks for the same pre-votes forever, which would evict the steps that explain why.
    */
-  synchronized void add(Kind kind, long term, int peer, @Nullable String reason) {
+  public synchronized void add(Kind kind, long term, int peer, @Nullable String reason) {
     var step = ElectionStep.newBuilder().setKind(kind).setTerm(term).setPeer(peer);
     step.setReason(Objects.requireNonNullElse(reason, "")); // A JRaft status may have no message.
     for (ElectionStep earlier : steps) {

@@ -6,12 +6,12 @@ import io.millrace.broker.io.Disk;
 import io.millrace.broker.io.DiskLane;
 import io.millrace.broker.io.DiskSpace;
 import io.millrace.broker.io.RateThrottler;
+import io.millrace.broker.jraft.QuiescentFollowers;
+import io.millrace.broker.jraft.RaftTransport;
 import io.millrace.broker.peer.PeerNetwork;
 import io.millrace.broker.raft.RaftSettings;
 import io.millrace.broker.raft.flow.SendBudgets;
 import io.millrace.broker.raft.storage.HardStateStore;
-import io.millrace.broker.raft.transport.QuiescentFollowers;
-import io.millrace.broker.raft.transport.RaftTransport;
 
 /**
  * The services shared by all replicas of a broker.

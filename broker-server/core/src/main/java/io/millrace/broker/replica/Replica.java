@@ -3,6 +3,9 @@ package io.millrace.broker.replica;
 import com.alipay.sofa.jraft.core.NodeImpl;
 import com.alipay.sofa.jraft.core.State;
 import com.alipay.sofa.jraft.entity.Task;
+import io.millrace.broker.jraft.HardStateMetaStorage;
+import io.millrace.broker.jraft.PeerIds;
+import io.millrace.broker.jraft.StateMachineBridge;
 import io.millrace.broker.log.PartitionLog;
 import io.millrace.broker.log.segment.CorruptLogException;
 import io.millrace.broker.raft.ProposalCallback;
@@ -13,11 +16,9 @@ import io.millrace.broker.raft.election.ElectionPolicy;
 import io.millrace.broker.raft.message.Checkpoint;
 import io.millrace.broker.raft.message.ConfigurationAt;
 import io.millrace.broker.raft.storage.ConfigurationHistory;
-import io.millrace.broker.raft.storage.HardStateMetaStorage;
 import io.millrace.broker.raft.storage.ReplicaFiles;
-import io.millrace.broker.raft.transport.PeerIds;
 import io.millrace.jraft.NodeHooks;
-import io.millrace.jraft.RaftPools;
+import io.millrace.pools.RaftPools;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.util.List;
@@ -147,7 +148,7 @@ public final class Replica implements RaftGroup {
   }
 
   /** Stops the broker. JRaft's shared threads would otherwise swallow the error. */
-  void fatalError(Error error) {
+  public void fatalError(Error error) {
     context.executors().fatalErrorHandler().uncaughtException(Thread.currentThread(), error);
   }
 
@@ -193,11 +194,11 @@ public final class Replica implements RaftGroup {
     return spec.displayName();
   }
 
-  boolean isBrokerDown(int brokerId) {
+  public boolean isBrokerDown(int brokerId) {
     return context.network().detector().isDown(brokerId);
   }
 
-  void setLeader(int brokerId) {
+  public void setLeader(int brokerId) {
     leader = brokerId;
   }
 
@@ -206,7 +207,7 @@ public final class Replica implements RaftGroup {
    *
    * @return false if the replica has failed and must not serve as leader
    */
-  boolean onLeaderStart(long term) {
+  public boolean onLeaderStart(long term) {
     try {
       retention.compareLogStart();
     } catch (IOException e) {
@@ -232,7 +233,7 @@ public final class Replica implements RaftGroup {
   }
 
   /** Returns the term in which this replica has led. */
-  long onLeaderStop() {
+  public long onLeaderStop() {
     long ended = leaderTerm == 0 ? term() : leaderTerm;
     leader = 0;
     leaderTerm = 0;
@@ -340,7 +341,7 @@ public final class Replica implements RaftGroup {
     return members.votersLowOnSpace();
   }
 
-  int brokerId() {
+  public int brokerId() {
     return PeerIds.brokerOf(spec.self());
   }
 

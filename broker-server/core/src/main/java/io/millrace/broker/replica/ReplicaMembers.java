@@ -12,11 +12,11 @@ import com.alipay.sofa.jraft.util.Utils;
 import io.millrace.broker.common.Failure;
 import io.millrace.broker.common.FatalErrorHandler;
 import io.millrace.broker.common.Status;
+import io.millrace.broker.jraft.PeerIds;
 import io.millrace.broker.peer.PeerNetwork;
 import io.millrace.broker.raft.RaftGroup;
 import io.millrace.broker.raft.message.ConfigurationAt;
 import io.millrace.broker.raft.storage.ConfigurationHistory;
-import io.millrace.broker.raft.transport.PeerIds;
 import io.millrace.common.ErrorCode;
 import io.millrace.jraft.NodeHooks;
 import io.millrace.protocol.message.PeerPingRequest.Symptom;
@@ -116,7 +116,7 @@ public final class ReplicaMembers {
   }
 
   /** Supplies JRaft's per-follower state. Called before this replica can become leader. */
-  void setReplicators(ReplicatorGroup group) {
+  public void setReplicators(ReplicatorGroup group) {
     replicators = group;
   }
 
@@ -233,12 +233,12 @@ public final class ReplicaMembers {
   }
 
   /** Returns a member's replicator, or null if it has none. May take the node's read lock. */
-  @Nullable ThreadId replicatorOf(PeerId peer) {
+  public @Nullable ThreadId replicatorOf(PeerId peer) {
     return NodeHooks.replicatorOf(node, replicators, peer);
   }
 
   /** Sends extra heartbeats, which carry the commit index. Takes the replicators' locks. */
-  void sendHeartbeats() {
+  public void sendHeartbeats() {
     for (PeerId peer : voters()) {
       sendHeartbeat(peer, responseTerm -> {}); // The periodic heartbeats handle failures.
     }

@@ -10,7 +10,7 @@ import com.google.protobuf.Message;
 import com.google.protobuf.Parser;
 import io.millrace.broker.credentials.ClusterSecret;
 import io.millrace.broker.credentials.PeerTranscript;
-import io.millrace.broker.raft.transport.RaftMessageType;
+import io.millrace.broker.jraft.RaftMessageType;
 import io.millrace.protocol.frame.ApiKind;
 import io.millrace.protocol.frame.FrameFormat;
 import io.millrace.protocol.frame.Frames;

@@ -4,7 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import com.alipay.sofa.jraft.entity.PeerId;
 import io.millrace.broker.cluster.ManualScheduler;
-import io.millrace.broker.raft.transport.PeerIds;
+import io.millrace.broker.jraft.PeerIds;
 import java.util.ArrayList;
 import java.util.Collection;
 import java.util.List;

@@ -11,7 +11,7 @@ import io.millrace.broker.log.PartitionLog;
 import io.millrace.broker.raft.RaftSettings;
 import io.millrace.broker.raft.message.Checkpoint;
 import io.millrace.broker.raft.storage.ReplicaFiles;
-import io.millrace.jraft.RaftPools;
+import io.millrace.pools.RaftPools;
 import java.io.IOException;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;

@@ -15,7 +15,7 @@ public record DeleteDelay(long millis, long maxWaitingBytes) {
    * Covers the gap between JRaft checking the log bounds and reading an entry. If a thread stalls
    * for longer, its read fails and the replica restarts without losing data.
    */
-  static final long MIN_MILLIS = 100;
+  public static final long MIN_MILLIS = 100;
 
   public DeleteDelay {
     if (millis < 0 || maxWaitingBytes < 0) {
@@ -28,7 +28,7 @@ public record DeleteDelay(long millis, long maxWaitingBytes) {
     return TimeUnit.MILLISECONDS.toNanos(millis);
   }
 
-  long minNanos() {
+  public long minNanos() {
     return TimeUnit.MILLISECONDS.toNanos(Math.min(millis, MIN_MILLIS));
   }
 

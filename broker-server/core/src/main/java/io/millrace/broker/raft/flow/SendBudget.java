@@ -56,10 +56,10 @@ public final class SendBudget {
   private static final long STUCK_MILLIS = 2 * CATCH_UP_PERIOD_MILLIS;
 
   /** How often the waiting senders are asked for their priority again. */
-  static final long RECHECK_MILLIS = 100;
+  public static final long RECHECK_MILLIS = 100;
 
   /** What a sender waits for. */
-  enum Priority {
+  public enum Priority {
     /** Room in the commit share. */
     COMMIT,
     /** Room in the catch-up share, ahead of the others, because its group cannot commit. */
@@ -71,7 +71,7 @@ public final class SendBudget {
   }
 
   /** The leader's side of one follower. */
-  interface Sender {
+  public interface Sender {
     /** Must not block. */
     Priority priority();
 
@@ -99,39 +99,39 @@ public final class SendBudget {
   private boolean recheckScheduled;
 
   /** The {@code readers} run the turns, one at a time for each share. */
-  SendBudget(long limitBytes, Scheduler scheduler, Executor readers) {
+  public SendBudget(long limitBytes, Scheduler scheduler, Executor readers) {
     this.limitBytes = limitBytes;
     this.scheduler = scheduler;
     this.readers = readers;
   }
 
   /** Returns how much one group may hold, so that a stuck one leaves room for other commits. */
-  long groupLimitBytes() {
+  public long groupLimitBytes() {
     return limitBytes / 4;
   }
 
-  synchronized long usedBytes() {
+  public synchronized long usedBytes() {
     return commits.usedBytes + catchUp.usedBytes;
   }
 
   /** Returns whether a request fits now, and would overtake no sender that waits for its share. */
-  synchronized boolean admits(Sender sender, Priority priority) {
+  public synchronized boolean admits(Sender sender, Priority priority) {
     Share share = shareOf(priority);
     return share.hasRoomFor(sender) && !share.serving;
   }
 
   /** Counts a request that is about to be sent. */
-  synchronized void charge(Sender sender, Priority priority, int bytes) {
+  public synchronized void charge(Sender sender, Priority priority, int bytes) {
     shareOf(priority).charge(sender, bytes);
   }
 
   /** Ends a {@link #charge}, because the request has a response or its connection has closed. */
-  synchronized void release(Sender sender, Priority priority, int bytes) {
+  public synchronized void release(Sender sender, Priority priority, int bytes) {
     shareOf(priority).release(sender, bytes);
   }
 
   /** Queues a sender for one turn. It keeps its place if it already waits with this priority. */
-  synchronized void awaitTurn(Sender sender, Priority priority) {
+  public synchronized void awaitTurn(Sender sender, Priority priority) {
     if (!queueOf(priority).contains(sender)) {
       remove(sender);
       queueOf(priority).add(sender);
@@ -175,7 +175,7 @@ public final class SendBudget {
   /** One part of the budget. Guarded by the budget's lock. */
   private class Share {
     private final List<Priority> order;
-    long usedBytes;
+    public long usedBytes;
 
     /**
      * Whether a turn is running. If not, no waiting sender fits, so a new request overtakes nobody.
@@ -190,11 +190,11 @@ public final class SendBudget {
       return usedBytes + REQUEST_BYTES <= limitBytes / 2;
     }
 
-    void charge(Sender sender, int bytes) {
+    public void charge(Sender sender, int bytes) {
       usedBytes += bytes;
     }
 
-    void release(Sender sender, int bytes) {
+    public void release(Sender sender, int bytes) {
       usedBytes -= bytes;
       serveNext();
     }
@@ -263,14 +263,14 @@ public final class SendBudget {
     }
 
     @Override
-    void charge(Sender sender, int bytes) {
+    public void charge(Sender sender, int bytes) {
       InFlight before = inFlight.getOrDefault(sender, new InFlight(0, scheduler.nowMillis()));
       inFlight.put(sender, new InFlight(before.bytes + bytes, before.sinceMillis));
       super.charge(sender, bytes);
     }
 
     @Override
-    void release(Sender sender, int bytes) {
+    public void release(Sender sender, int bytes) {
       int rest = requireNonNull(inFlight.remove(sender)).bytes - bytes;
       if (rest > 0) {
         inFlight.put(sender, new InFlight(rest, scheduler.nowMillis()));

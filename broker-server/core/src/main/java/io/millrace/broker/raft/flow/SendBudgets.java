@@ -3,7 +3,7 @@ package io.millrace.broker.raft.flow;
 import io.micrometer.core.instrument.MeterRegistry;
 import io.millrace.broker.common.Meters;
 import io.millrace.broker.common.Scheduler;
-import io.millrace.jraft.RaftPools;
+import io.millrace.pools.RaftPools;
 import java.util.Map;
 import java.util.concurrent.ConcurrentHashMap;
 

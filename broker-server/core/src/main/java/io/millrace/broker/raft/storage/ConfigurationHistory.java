@@ -42,7 +42,7 @@ public final class ConfigurationHistory {
     parseNewestPeers();
   }
 
-  synchronized void truncateSuffix(long lastIndexKept) {
+  public synchronized void truncateSuffix(long lastIndexKept) {
     byIndex.tailMap(lastIndexKept, false).clear();
     parseNewestPeers();
   }
@@ -68,7 +68,7 @@ public final class ConfigurationHistory {
     return last == null ? null : last.getValue().getConfiguration();
   }
 
-  synchronized @Nullable ConfigurationAt at(long index) {
+  public synchronized @Nullable ConfigurationAt at(long index) {
     return byIndex.get(index);
   }
 
@@ -105,11 +105,11 @@ public final class ConfigurationHistory {
     return newestPeers;
   }
 
-  static ByteBuffer toBatch(LogEntry entry) {
+  public static ByteBuffer toBatch(LogEntry entry) {
     return ControlBatch.encode(ControlType.CONF, fromEntry(entry));
   }
 
-  static ConfigurationAt fromBatch(BatchEntry entry)
+  public static ConfigurationAt fromBatch(BatchEntry entry)
       throws InvalidBatchException, InvalidProtocolBufferException {
     return ConfigurationAt.newBuilder()
         .setIndex(entry.index())
@@ -118,7 +118,7 @@ public final class ConfigurationHistory {
         .build();
   }
 
-  static ConfigurationAt at(LogEntry entry) {
+  public static ConfigurationAt at(LogEntry entry) {
     return ConfigurationAt.newBuilder()
         .setIndex(entry.getId().getIndex())
         .setTerm(entry.getId().getTerm())
@@ -135,7 +135,7 @@ public final class ConfigurationHistory {
         .build();
   }
 
-  static void fill(LogEntry entry, GroupConfiguration configuration) {
+  public static void fill(LogEntry entry, GroupConfiguration configuration) {
     entry.setPeers(peers(configuration.getPeersList()));
     // JRaft expects null, not an empty list, outside joint consensus.
     entry.setOldPeers(orNull(peers(configuration.getOldPeersList())));
@@ -143,7 +143,7 @@ public final class ConfigurationHistory {
     entry.setOldLearners(orNull(peers(configuration.getOldLearnersList())));
   }
 
-  static ConfigurationEntry toJRaft(ConfigurationAt at) {
+  public static ConfigurationEntry toJRaft(ConfigurationAt at) {
     GroupConfiguration stored = at.getConfiguration();
     return new ConfigurationEntry(
         new LogId(at.getIndex(), at.getTerm()),

@@ -13,7 +13,7 @@ import io.millrace.broker.log.RecoveryPoint;
 import io.millrace.broker.raft.message.GroupRecord;
 import io.millrace.broker.raft.message.LastEntry;
 import io.millrace.broker.raft.message.StoredHealth;
-import io.millrace.jraft.RaftPools;
+import io.millrace.pools.RaftPools;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.nio.file.Path;

@@ -2,6 +2,7 @@ package io.millrace.broker.replica.repair;
 
 import static java.util.Objects.requireNonNull;
 
+import io.millrace.broker.jraft.PeerIds;
 import io.millrace.broker.log.BatchEntry;
 import io.millrace.broker.log.FsyncPolicy;
 import io.millrace.broker.log.LogConfig;
@@ -19,7 +20,6 @@ import io.millrace.broker.raft.message.Checkpoint;
 import io.millrace.broker.raft.message.StoredHealth;
 import io.millrace.broker.raft.storage.CheckpointStore;
 import io.millrace.broker.raft.storage.HardState;
-import io.millrace.broker.raft.transport.PeerIds;
 import io.millrace.broker.replica.ReplicaSpec;
 import io.millrace.protocol.batch.BatchHeader;
 import io.millrace.protocol.message.ReplicaFetchRequest;

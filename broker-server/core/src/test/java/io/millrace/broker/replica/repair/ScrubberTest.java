@@ -3,6 +3,7 @@ package io.millrace.broker.replica.repair;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import io.millrace.broker.io.RateThrottler;
+import io.millrace.broker.jraft.PeerIds;
 import io.millrace.broker.log.BatchEntry;
 import io.millrace.broker.log.FsyncPolicy;
 import io.millrace.broker.log.LogConfig;
@@ -14,7 +15,6 @@ import io.millrace.broker.log.segment.CorruptLogException;
 import io.millrace.broker.log.segment.LogIdentity;
 import io.millrace.broker.raft.storage.HardStateStore;
 import io.millrace.broker.raft.storage.SmallHardState;
-import io.millrace.broker.raft.transport.PeerIds;
 import io.millrace.broker.replica.ReplicaSpec;
 import io.millrace.simulation.platform.SimulatedDisk;
 import java.io.IOException;

@@ -5,7 +5,7 @@ import com.lmax.disruptor.WaitStrategy;
 import com.lmax.disruptor.dsl.Disruptor;
 import com.lmax.disruptor.dsl.ProducerType;
 import io.millrace.jraft.PooledDisruptor;
-import io.millrace.jraft.RaftPools;
+import io.millrace.pools.RaftPools;
 import java.util.concurrent.ThreadFactory;
 
 /**

@@ -1,7 +1,7 @@
 package com.alipay.sofa.jraft.util;
 
-import io.millrace.jraft.RaftPools;
 import io.millrace.jraft.TickTimer;
+import io.millrace.pools.RaftPools;
 import java.util.concurrent.BlockingQueue;
 import java.util.concurrent.Executor;
 import java.util.concurrent.FutureTask;

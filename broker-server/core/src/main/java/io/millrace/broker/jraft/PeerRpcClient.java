@@ -1,0 +1,234 @@
+package io.millrace.broker.jraft;
+
+import com.alipay.sofa.jraft.ReplicatorGroup;
+import com.alipay.sofa.jraft.conf.Configuration;
+import com.alipay.sofa.jraft.core.ForgottenReplicators;
+import com.alipay.sofa.jraft.entity.PeerId;
+import com.alipay.sofa.jraft.error.RemotingException;
+import com.alipay.sofa.jraft.option.RpcOptions;
+import com.alipay.sofa.jraft.rpc.InvokeCallback;
+import com.alipay.sofa.jraft.rpc.InvokeContext;
+import com.alipay.sofa.jraft.rpc.RpcClient;
+import com.alipay.sofa.jraft.rpc.RpcRequests.AppendEntriesRequest;
+import com.alipay.sofa.jraft.rpc.RpcRequests.AppendEntriesResponse;
+import com.alipay.sofa.jraft.rpc.RpcRequests.ErrorResponse;
+import com.alipay.sofa.jraft.rpc.RpcRequests.InstallSnapshotRequest;
+import com.alipay.sofa.jraft.rpc.RpcRequests.PingRequest;
+import com.alipay.sofa.jraft.rpc.RpcRequests.RequestVoteRequest;
+import com.alipay.sofa.jraft.rpc.RpcUtils;
+import com.alipay.sofa.jraft.util.Endpoint;
+import com.google.protobuf.Message;
+import io.millrace.broker.common.Mark;
+import io.millrace.broker.common.Probe;
+import io.millrace.broker.peer.PeerRequestException;
+import io.millrace.pools.RaftPools;
+import java.util.concurrent.Executor;
+import java.util.function.IntConsumer;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * Adapts JRaft's RPC client for one Raft group to the broker's shared connections.
+ *
+ * <p>Thread-safe. {@link #invokeAsync} never blocks, and runs its callback once on a shared pool.
+ */
+final class PeerRpcClient implements RpcClient {
+
+  /** JRaft derives timeouts from the election timeout, which a fast election makes very short. */
+  private static final long MIN_TIMEOUT_MILLIS = 1000;
+
+  @SuppressWarnings("NullAway.Init") // Set by init.
+  RaftNodeOptions.Group group;
+
+  @SuppressWarnings("NullAway.Init") // Set by registerConnectEventListener.
+  private ReplicatorGroup replicators;
+
+  private @Nullable IntConsumer reconnector;
+
+  @Override
+  public boolean init(RpcOptions options) {
+    group = ((RaftNodeOptions) options).group;
+    group.replicators().accept(replicators);
+    // The work takes the node lock, so it must not run on the event loop.
+    reconnector = brokerId -> RpcUtils.runInThread(() -> restartReplicators(brokerId));
+    group.network().addConnectListener(reconnector);
+    return true;
+  }
+
+  /** Resumes replication as soon as a peer reconnects, instead of waiting for JRaft's timer. */
+  private void restartReplicators(int brokerId) {
+    Configuration members = group.members().get();
+    for (PeerId peer : members.getPeers()) {
+      if (PeerIds.brokerOf(peer) == brokerId) {
+        ForgottenReplicators.start(replicators, peer, false);
+      }
+    }
+    for (PeerId peer : members.getLearners()) {
+      if (PeerIds.brokerOf(peer) == brokerId) {
+        ForgottenReplicators.start(replicators, peer, true);
+      }
+    }
+  }
+
+  @Override
+  public void shutdown() {
+    if (reconnector != null) {
+      group.network().removeConnectListener(reconnector);
+    }
+  }
+
+  @Override
+  public boolean checkConnection(Endpoint endpoint) {
+    return group.network().isConnected(PeerIds.brokerOf(endpoint));
+  }
+
+  /**
+   * Returns true for {@code createIfAbsent} even when disconnected, and lets the request fail
+   * instead. Otherwise JRaft would start a thread per Raft group to report the failure.
+   */
+  @Override
+  public boolean checkConnection(Endpoint endpoint, boolean createIfAbsent) {
+    return createIfAbsent || checkConnection(endpoint);
+  }
+
+  @Override
+  public void closeConnection(Endpoint endpoint) {
+    // Connections are shared by all Raft groups.
+  }
+
+  @Override
+  public void registerConnectEventListener(ReplicatorGroup group) {
+    replicators = group; // Called before init.
+  }
+
+  /** JRaft's only synchronous call is a ping under the node lock, so it is served locally. */
+  @Override
+  public Object invokeSync(Endpoint endpoint, Object request, InvokeContext ctx, long timeoutMs)
+      throws RemotingException {
+    if (!(request instanceof PingRequest)) {
+      throw new RemotingException("unsupported synchronous request " + request.getClass());
+    }
+    return ErrorResponse.newBuilder().setErrorCode(checkConnection(endpoint) ? 0 : -1).build();
+  }
+
+  @Override
+  public void invokeAsync(
+      Endpoint endpoint,
+      Object request,
+      InvokeContext ctx,
+      InvokeCallback callback,
+      long timeoutMs) {
+    int brokerId = PeerIds.brokerOf(endpoint);
+    Lane lane = Lane.of(request);
+    Executor pool = poolOf(brokerId, lane);
+    InvokeCallback called = new OnSharedPool(callback, pool);
+    try {
+      called = new OnSharedPool(observed(brokerId, lane, request, callback), pool);
+      send(brokerId, lane, request, called, timeoutMs);
+    } catch (RuntimeException e) {
+      // JRaft never resumes replication to a follower if this method throws.
+      fail(called, new RemotingException(e.getMessage(), e));
+    }
+  }
+
+  /** Chooses the pool for the response callback, which may block. */
+  private static Executor poolOf(int brokerId, Lane lane) {
+    return switch (lane) {
+      case ELECTIONS -> RaftPools.callbacks();
+      case HEARTBEATS -> RaftPools.heartbeats();
+      case ENTRIES, PROBES -> RaftPools.entriesTo(brokerId);
+    };
+  }
+
+  private void send(
+      int brokerId, Lane lane, Object request, InvokeCallback callback, long timeoutMs)
+      throws PeerRequestException {
+
+    if (request instanceof RequestVoteRequest vote) {
+      group.campaigns().accept(vote);
+    }
+    if (!group.network().isConnected(brokerId) || group.network().detector().isOneWay(brokerId)) {
+      throw PeerRequestException.notSent("not connected to broker " + brokerId);
+    }
+    long leastMillis = lane == Lane.ELECTIONS ? group.policy().backoffMillis() : MIN_TIMEOUT_MILLIS;
+    group
+        .transport()
+        .sendQueue(brokerId, lane)
+        .send(
+            (Message) request,
+            lane == Lane.ENTRIES && group.requiresFsync().getAsBoolean(),
+            callback,
+            Math.max(timeoutMs, leastMillis));
+  }
+
+  /** Adds the broker's own handling of an outcome to JRaft's. */
+  private InvokeCallback observed(
+      int brokerId, Lane lane, Object request, InvokeCallback callback) {
+    return switch (lane) {
+      case ELECTIONS -> observedElection(brokerId, request, callback);
+      case ENTRIES -> observedEntries((AppendEntriesRequest) request, callback);
+      case PROBES -> observedProbe(request, callback);
+      case HEARTBEATS -> observedHeartbeat(brokerId, (AppendEntriesRequest) request, callback);
+    };
+  }
+
+  private InvokeCallback observedElection(int brokerId, Object request, InvokeCallback callback) {
+    return (response, error) -> {
+      callback.complete(response, error);
+      if (request instanceof RequestVoteRequest vote && !vote.getPreVote()) {
+        group.policy().voterResponded(brokerId, vote.getTerm());
+      }
+    };
+  }
+
+  private InvokeCallback observedEntries(AppendEntriesRequest request, InvokeCallback callback) {
+    Runnable release = group.flowControl().sending(request);
+    return (response, error) -> {
+      release.run(); // First, because JRaft's callback sends the next entries.
+      callback.complete(response, error);
+      group.afterAppend().run();
+    };
+  }
+
+  private InvokeCallback observedProbe(Object request, InvokeCallback callback) {
+    String member =
+        request instanceof AppendEntriesRequest probe
+            ? probe.getPeerId()
+            : ((InstallSnapshotRequest) request).getPeerId();
+    return (response, error) -> {
+      if (group.flowControl().probeEnded(member)) {
+        callback.complete(response, error);
+        group.afterAppend().run();
+      }
+    };
+  }
+
+  private InvokeCallback observedHeartbeat(
+      int brokerId, AppendEntriesRequest heartbeat, InvokeCallback callback) {
+    return (response, error) -> {
+      if (response != null) {
+        group.policy().followerResponded(brokerId, response instanceof AppendEntriesResponse);
+      }
+      callback.complete(response, error);
+      PeerId follower = PeerIds.parse(heartbeat.getPeerId());
+      if (response instanceof AppendEntriesResponse answer) {
+        ForgottenReplicators.resumeIfStalled(
+            replicators, follower, () -> Probe.mark(Mark.STALLED_REPLICATOR));
+        group.quiescentFollowers().responded(replicators, follower, heartbeat, answer);
+      } else {
+        ForgottenReplicators.rememberInstallSnapshot(replicators, follower);
+      }
+    };
+  }
+
+  private static void fail(InvokeCallback callback, Throwable error) {
+    callback.executor().execute(() -> callback.complete(null, error));
+  }
+
+  private record OnSharedPool(InvokeCallback callback, Executor executor)
+      implements InvokeCallback {
+    @Override
+    public void complete(@Nullable Object response, @Nullable Throwable error) {
+      callback.complete(response, error);
+    }
+  }
+}
