@@ -9,6 +9,7 @@ import io.millrace.broker.partition.state.BatchId;
 import io.millrace.broker.partition.state.Decision;
 import io.millrace.broker.partition.state.ProducerMemory;
 import io.millrace.broker.partition.state.ProducerTable;
+import java.nio.ByteBuffer;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Random;
@@ -63,7 +64,7 @@ class ProducerSharesTest {
         default -> table.clearPending();
       }
       assertThat(quota.total().used())
-          .isEqualTo(PRODUCER_BYTES * (table.size() + table.pendingCount()));
+          .isEqualTo(PRODUCER_BYTES * (table.toImage().size() + table.pendingCount()));
     }
   }
 
@@ -73,7 +74,8 @@ class ProducerSharesTest {
 
   private static boolean store(ProducerTable<String> table, long producerId) {
     var id = new BatchId(producerId, (short) 0, 0, 0);
-    boolean accepted = table.decide(id, false, Long.MAX_VALUE) instanceof Decision.Accept<String>;
+    Decision<String> decision = table.decide(id, ByteBuffer.allocate(0), false, Long.MAX_VALUE);
+    boolean accepted = decision instanceof Decision.Accept<String>;
     if (accepted) {
       table.applied(id, 0, 1, 0);
     }

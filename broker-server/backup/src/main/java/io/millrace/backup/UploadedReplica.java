@@ -12,7 +12,6 @@ import io.millrace.broker.io.AtomicFile;
 import io.millrace.broker.io.Disk;
 import io.millrace.broker.io.DiskFile;
 import io.millrace.broker.io.WriteBack;
-import io.millrace.broker.jraft.PeerIds;
 import io.millrace.broker.log.BatchEntry;
 import io.millrace.broker.log.FsyncPolicy;
 import io.millrace.broker.log.LogConfig;
@@ -25,6 +24,7 @@ import io.millrace.broker.log.compacted.message.CompactedFooter;
 import io.millrace.broker.log.segment.LogIdentity;
 import io.millrace.broker.partition.message.PartitionImage;
 import io.millrace.broker.partition.state.PartitionState;
+import io.millrace.broker.raft.RaftMember;
 import io.millrace.broker.raft.message.Checkpoint;
 import io.millrace.broker.raft.message.GroupConfiguration;
 import io.millrace.broker.raft.storage.CheckpointStore;
@@ -203,7 +203,7 @@ public final class UploadedReplica {
 
     long term = conversion.term(original.getLeaderTerm());
     var voters = GroupConfiguration.newBuilder();
-    brokers.forEach(broker -> voters.addPeers(PeerIds.nameOf(broker, 0)));
+    brokers.forEach(broker -> voters.addPeers(new RaftMember(broker, 0).toString()));
     log()
         .append(
             List.of(

@@ -10,7 +10,6 @@ import io.millrace.backup.message.RestoreProgress;
 import io.millrace.broker.common.RejectedException;
 import io.millrace.broker.io.Disk;
 import io.millrace.broker.io.LocalDisk;
-import io.millrace.broker.jraft.PeerIds;
 import io.millrace.broker.limit.Limit;
 import io.millrace.broker.limit.Quota;
 import io.millrace.broker.log.segment.LogIdentity;
@@ -22,6 +21,7 @@ import io.millrace.broker.partition.state.Decision;
 import io.millrace.broker.partition.state.ProducerMemory;
 import io.millrace.broker.partition.state.ProducerOwners;
 import io.millrace.broker.partition.state.ProducerTable;
+import io.millrace.broker.raft.RaftMember;
 import io.millrace.broker.raft.message.Checkpoint;
 import io.millrace.broker.raft.storage.CheckpointStore;
 import io.millrace.common.Compression;
@@ -96,7 +96,7 @@ class UploadedReplicaTest {
 
     Checkpoint checkpoint = CheckpointStore.open(disk, directory).checkpoints().get(0);
     assertThat(checkpoint.getConfigurations(0).getConfiguration().getPeersList())
-        .contains(PeerIds.nameOf(6, 0));
+        .contains(new RaftMember(6, 0).toString());
     assertThat(checkpoint.getTerm()).isEqualTo(70_000);
     PartitionImage restored = PartitionImage.parseFrom(checkpoint.getState());
     assertThat(restored.getLogTimeMillis()).isEqualTo(107);

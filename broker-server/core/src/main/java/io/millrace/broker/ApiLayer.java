@@ -194,7 +194,8 @@ final class ApiLayer {
         .register(routes);
     var admin =
         new ReplicaAdmin(
-            context.self,
+            context.self.clusterId(),
+            context.self.id(),
             raft.metadataGroup,
             cluster.metadata,
             raft.replicas,

@@ -5,8 +5,6 @@ import io.millrace.broker.cluster.controller.LeaderBalancePlanner;
 import io.millrace.broker.cluster.metadata.state.BrokerEntry;
 import io.millrace.broker.cluster.metadata.state.ClientAddresses;
 import io.millrace.broker.cluster.metadata.state.MetadataState;
-import io.millrace.broker.cluster.metadata.state.RaftGroupId;
-import io.millrace.broker.common.EventLog;
 import io.millrace.broker.common.FatalErrorHandler;
 import io.millrace.broker.common.Platform;
 import io.millrace.broker.common.Status;
@@ -22,18 +20,14 @@ import io.millrace.broker.io.Disk;
 import io.millrace.broker.io.DiskSpace;
 import io.millrace.broker.partition.Partition;
 import io.millrace.broker.peer.NetworkFaults;
-import io.millrace.broker.replica.Replica;
 import io.millrace.broker.replica.lifecycle.BrokerStorage;
-import io.millrace.jraft.JRaftRuntime;
 import io.millrace.protocol.message.BrokerStatusRequest;
-import io.millrace.protocol.message.Gauge;
 import io.millrace.protocol.message.ReplicaStatus;
 import java.io.IOException;
 import java.net.InetSocketAddress;
 import java.util.Collection;
 import java.util.List;
 import java.util.Map;
-import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.TimeUnit;
@@ -93,7 +87,6 @@ public final class Broker implements AutoCloseable {
     PeerCredentials credentials = PeerSecurity.load(config);
     Extensions extensions = Extensions.load(config);
     Disk wrapped = extensions.wrapDisk(disk, config.get(BrokerConfig.DATA_DIR));
-    JRaftRuntime.ensureStarted();
     CompletableFuture<Broker> started = new CompletableFuture<>();
     Consumer<String> stopAction =
         onFatalError.andThen(reason -> started.thenAccept(Broker::killInBackground));
@@ -273,44 +266,13 @@ public final class Broker implements AutoCloseable {
     return api.status.replicas(BrokerStatusRequest.getDefaultInstance());
   }
 
-  /** Returns the recent events, newest first. */
-  public List<EventLog.Event> events() {
-    return context.events.recent();
-  }
-
-  public List<Gauge> gauges() {
-    return api.status.gauges();
-  }
-
-  /** Returns the metadata leader that this broker follows, or 0 if it follows none. */
-  public int metadataLeader() {
-    return raft.metadataGroup.leader();
-  }
-
-  /** Returns whether this broker has authenticated connections to the peer. */
-  public boolean knowsPeer(int brokerId) {
-    return raft.network.isConnected(brokerId);
-  }
-
   /** Returns whether this broker is the metadata leader and a majority appears to be up. */
   public boolean leadsMetadata() {
     return raft.metadataGroup.isFresh();
   }
 
-  /** Transfers a partition's leadership. The future completes when the transfer has started. */
-  public CompletableFuture<Status> moveLeader(UUID topicId, int partition, int to) {
-    return transferLeadership(
-        new LeaderBalancePlanner.Move(new RaftGroupId(topicId, partition), context.self.id(), to));
-  }
-
   private CompletableFuture<Status> transferLeadership(LeaderBalancePlanner.Move move) {
     return partitions.transfers.move(move);
-  }
-
-  /** Transfers metadata leadership, and returns whether the transfer has started. */
-  public boolean moveMetadataLeader(int to) {
-    Replica replica = raft.replicas.running(RaftGroupId.METADATA_NAME);
-    return replica != null && raft.metadataGroup.isReady() && replica.transferLeadership(to);
   }
 
   /**
@@ -394,24 +356,17 @@ public final class Broker implements AutoCloseable {
     partitions.transfers.close();
     partitions.fetches.close();
     extensions.all().forEach(Extension::close);
-    raft.transport.close();
-    raft.network.close();
+    raft.closeConnections();
     api.server.close();
     Platform.current()
         .awaitUninterruptibly(
             raft.peerLoops.shutdownGracefully(0, 2, TimeUnit.SECONDS), TimeUnit.SECONDS.toNanos(3));
     context.clockFile.close();
     context.stopThreads();
-    closeOrWarn("the Raft hard state", raft.hardState::close);
-  }
-
-  private static void closeOrWarn(String name, AutoCloseable resource) {
     try {
-      resource.close();
-    } catch (InterruptedException e) {
-      Thread.currentThread().interrupt();
-    } catch (Exception e) {
-      LOG.warn("Failed to close {}", name, e);
+      raft.hardState.close();
+    } catch (IOException | RuntimeException e) {
+      LOG.warn("Failed to close the Raft hard state", e);
     }
   }
 }

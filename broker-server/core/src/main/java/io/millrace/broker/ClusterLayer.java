@@ -54,7 +54,7 @@ final class ClusterLayer {
             raft.network.links()::hasRouteTo,
             new PeerClient(raft.network)::callOrRelay,
             scheduler);
-    ClusterRpc rpc = new ClusterRpc(raft.network, localMover::move);
+    ClusterRpc rpc = new ClusterRpc(raft.network, localMover);
     mover = rpc;
     metadata =
         new ClusterMetadata(

@@ -11,6 +11,7 @@ import io.millrace.broker.config.BrokerConfig;
 import io.millrace.broker.datadir.DataDirectory;
 import io.millrace.broker.datadir.LocalBroker;
 import io.millrace.broker.io.RateThrottler;
+import io.millrace.broker.jraft.JRaftNode;
 import io.millrace.broker.jraft.QuiescentFollowers;
 import io.millrace.broker.jraft.RaftTransport;
 import io.millrace.broker.peer.BrokerAddresses;
@@ -107,8 +108,7 @@ final class RaftLayer {
                 context.disk,
                 hardState,
                 network,
-                transport,
-                startQuiescentFollowers(settings.heartbeatMillis()),
+                JRaftNode.factory(transport, startQuiescentFollowers(settings.heartbeatMillis())),
                 settings,
                 context.diskSpace,
                 context.diskLane,
@@ -189,6 +189,12 @@ final class RaftLayer {
       waitedMillis = context.scheduler.nowMillis() - startMillis;
     }
     return !context.clock.hasHeard(peer) && waitedMillis >= 0 && waitedMillis < CLOCK_WAIT_MILLIS;
+  }
+
+  /** Stops all traffic with the peers. The replicas must have stopped. */
+  void closeConnections() {
+    transport.close();
+    network.close();
   }
 
   boolean isJoining() {

@@ -15,8 +15,9 @@ import org.slf4j.LoggerFactory;
  * Proposals, callbacks and timers block on a node's lock. The holder of that lock may wait for the
  * hard state journal, which has a dedicated thread.
  *
- * <p>The pools on the path from a proposal to its ack are only limits. Their tasks share the
- * threads of one {@link RunQueue}, so that most steps follow each other without a thread switch.
+ * <p>The pools on the path from a proposal to its ack have no threads of their own. Each limits how
+ * many of its tasks run at once, and passes them to one shared {@link RunQueue}. A thread that ends
+ * one step can then go on with the next, which saves a thread switch.
  */
 public final class RaftPools {
 
@@ -68,9 +69,9 @@ public final class RaftPools {
   }
 
   /**
-   * Runs an action, and starts the steps of replication that it submits only afterwards, so it must
-   * not wait for them. Otherwise the first would wake a thread and go ahead, in a frame and an
-   * fsync of its own.
+   * Runs an action, holds back the steps of replication that it submits, and starts them when it
+   * returns. The action must not wait for them. The batches of one request then share a network
+   * frame and an fsync, which the first of them would otherwise take alone.
    */
   public static void submitTogether(Runnable action) {
     RUN_QUEUE.submitTogether(action);
@@ -129,6 +130,7 @@ public final class RaftPools {
     return BACKGROUND_WRITES;
   }
 
+  /** Runs the election and heartbeat timers that are due. */
   public static Executor timers() {
     return TIMERS;
   }

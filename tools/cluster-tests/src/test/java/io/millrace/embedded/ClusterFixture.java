@@ -2,6 +2,7 @@ package io.millrace.embedded;
 
 import io.millrace.auth.CertificateAuthority;
 import io.millrace.broker.Broker;
+import io.millrace.broker.BrokerInternals;
 import io.millrace.broker.config.TlsFiles;
 import io.millrace.broker.credentials.TestTls;
 import io.millrace.broker.io.Disk;
@@ -155,7 +156,7 @@ public final class ClusterFixture implements AutoCloseable {
           int leader = leaderOf(topic, partition);
           if (leader != 0 && leader != broker) {
             UUID id = broker(leader).metadata().state().topic(topic).id();
-            broker(leader).moveLeader(id, partition, broker).join();
+            BrokerInternals.moveLeader(broker(leader), id, partition, broker).join();
           }
           return leader == broker;
         });

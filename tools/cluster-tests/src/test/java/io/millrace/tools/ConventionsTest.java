@@ -43,7 +43,7 @@ class ConventionsTest {
       cluster logs, cluster configure, cluster start, cluster stop, cluster restart, cluster kill,
       cluster pause, cluster resume, cluster add, cluster remove, cluster isolate, cluster split,
       cluster one-way, cluster slow, cluster heal, bench compare, bench consume, bench failover,
-      bench partitions, bench produce, bench queue, bench replay, load, torture, quickstart,
+      bench partitions, bench produce, bench queue, load, torture, quickstart,
       simulate, example, completion""";
 
   private static String[] names(String list) {

@@ -3,6 +3,7 @@ package io.millrace.tools;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
+import io.millrace.broker.BrokerInternals;
 import io.millrace.client.admin.Acl;
 import io.millrace.client.admin.Admin;
 import io.millrace.client.admin.CommittedOffset;
@@ -101,7 +102,7 @@ class DestructiveCommandsIT {
   private static List<Object> state() {
     var letters = List.of(new TopicPartition("orders.mailer.dlq", 0));
     return List.of(
-        cluster.broker(1).events().stream()
+        BrokerInternals.events(cluster.broker(1)).stream()
             .filter(event -> event.message().contains(" requested "))
             .toList(),
         admin.committedOffsets(DeadLetterTopics.PROGRESS_GROUP, letters).join(),

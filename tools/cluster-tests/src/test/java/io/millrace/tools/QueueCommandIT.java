@@ -156,8 +156,6 @@ class QueueCommandIT {
       assertThat(run("bench queue --count 20 --warm-up 0 --output plain " + mode).lines())
           .contains("records\t20");
     }
-    assertThat(run("bench replay --count 20 --partitions 2 --output plain"))
-        .contains("records\t20", "ratio\t");
     assertThat(run("topic list")).doesNotContain("bench");
   }
 

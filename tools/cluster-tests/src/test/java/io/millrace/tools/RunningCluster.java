@@ -53,7 +53,9 @@ final class RunningCluster implements BeforeAllCallback, AfterAllCallback {
             "--heap",
             "256m",
             "--java-option",
-            "-XX:TieredStopAtLevel=1");
+            "-XX:TieredStopAtLevel=1",
+            "--java-option",
+            "-ea:io.millrace...");
     succeed(Stream.concat(up, options.stream()).toArray(String[]::new));
   }
 

@@ -56,7 +56,7 @@ public record AdminApis(
         .addAllReplicas(status.replicas(request))
         .addAllGauges(status.gauges())
         .addAllNetworkFaults(NetworkFaultsHandler.toWire(faults.active()))
-        .addAllUnreachablePeers(status.unreachedPeers())
+        .addAllUnreachablePeers(status.downPeers().get())
         .setDisk(status.disk())
         .setUplinkSaturated(status.uplink().hasStandingQueues())
         .addAllNotices(status.notices(self.id()))

@@ -119,10 +119,7 @@ public record GroupAdministration(
   }
 
   private CompletableFuture<Integer> deleteTopicOffsets(GroupDeleteRequest request) {
-    TopicEntry topic = state().topic(request.getTopic());
-    if (topic == null) {
-      throw RejectedException.unknownTopic(request.getTopic());
-    }
+    TopicEntry topic = state().requireTopic(request.getTopic());
     var partitions = firstPartitions(topic, topic.partitions().size());
     return deleteOffsets(request.getGroup(), topic, partitions, readPolicy(request.getContext()));
   }
@@ -327,10 +324,7 @@ public record GroupAdministration(
   }
 
   private PartitionKey resolve(GroupResetRequest.Offset target) {
-    TopicEntry topic = state().topic(target.getTopic());
-    if (topic == null) {
-      throw RejectedException.unknownTopic(target.getTopic());
-    }
+    TopicEntry topic = state().requireTopic(target.getTopic());
     if (topic.partition(target.getPartition()) == null) {
       throw local.partitions().explainMissing(topic.id(), target.getPartition()).toException();
     }

@@ -1,17 +1,15 @@
 package io.millrace.broker.admin;
 
-import com.alipay.sofa.jraft.entity.PeerId;
 import io.millrace.broker.cluster.controller.LeaderBalancePlanner;
 import io.millrace.broker.cluster.controller.LeaderMover;
 import io.millrace.broker.cluster.controller.LedRaftGroups;
 import io.millrace.broker.cluster.metadata.state.RaftGroupId;
-import io.millrace.broker.cluster.metadata.state.RaftMember;
 import io.millrace.broker.common.Failure;
 import io.millrace.broker.common.Status;
-import io.millrace.broker.jraft.PeerIds;
 import io.millrace.broker.partition.Partition;
 import io.millrace.broker.partition.PartitionLookup;
 import io.millrace.broker.peer.PeerClient;
+import io.millrace.broker.raft.RaftMember;
 import io.millrace.broker.replica.RaftGroupMembers;
 import io.millrace.broker.replica.Replica;
 import io.millrace.broker.replica.lifecycle.ReplicaManager;
@@ -21,7 +19,6 @@ import io.millrace.protocol.message.ReplicaStateResponse;
 import java.util.Collection;
 import java.util.List;
 import java.util.Map;
-import java.util.Set;
 import java.util.TreeSet;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.IntPredicate;
@@ -78,27 +75,13 @@ public final class LocalRaftGroups implements LedRaftGroups {
       return null;
     }
     return new LeaderState(
-        nameOf(replica.spec().self()),
+        replica.spec().self(),
         members.term(),
         members.index(),
         members.entryTerm(),
         members.settled(),
-        names(members.voters()),
-        names(members.learners()));
-  }
-
-  private static RaftMember nameOf(PeerId peer) {
-    return new RaftMember(PeerIds.brokerOf(peer), peer.getIdx());
-  }
-
-  private static Set<RaftMember> names(Collection<PeerId> peers) {
-    return peers.stream()
-        .map(LocalRaftGroups::nameOf)
-        .collect(Collectors.toCollection(TreeSet::new));
-  }
-
-  private static List<PeerId> peers(Collection<RaftMember> names) {
-    return names.stream().map(name -> PeerIds.of(name.broker(), name.generation())).toList();
+        new TreeSet<>(members.voters()),
+        new TreeSet<>(members.learners()));
   }
 
   @Override
@@ -121,7 +104,7 @@ public final class LocalRaftGroups implements LedRaftGroups {
 
   private static MemberState toMemberState(ReplicaStateResponse state) {
     return new MemberState(
-        nameOf(PeerIds.parse(state.getReplica())),
+        RaftMember.parse(state.getReplica()),
         state.getVotes(),
         state.getMembersIndex(),
         state.getMembersTerm());
@@ -133,7 +116,7 @@ public final class LocalRaftGroups implements LedRaftGroups {
     Replica replica = replicas.running(key.raftGroupName());
     return replica == null
         ? CompletableFuture.completedFuture(Failure.rejected("the replica has stopped"))
-        : replica.members().change(peers(voters), peers(learners));
+        : replica.members().change(voters, learners);
   }
 
   @Override
@@ -169,7 +152,7 @@ public final class LocalRaftGroups implements LedRaftGroups {
     Replica replica = replicas.running(key.raftGroupName());
     if (replica == null) {
       replicas.forceStart(key.raftGroupName());
-    } else if (nameOf(replica.spec().self()).equals(self)) {
+    } else if (replica.spec().self().equals(self)) {
       replica.becomeOnlyMember();
     }
   }

@@ -12,7 +12,6 @@ import io.millrace.broker.cluster.metadata.MetadataCommands;
 import io.millrace.broker.cluster.metadata.state.MetadataResults;
 import io.millrace.broker.cluster.metadata.state.MetadataState;
 import io.millrace.broker.cluster.metadata.state.RaftGroupId;
-import io.millrace.broker.cluster.metadata.state.ReplicaEntry;
 import io.millrace.broker.cluster.metadata.state.TopicEntry;
 import io.millrace.broker.common.RejectedException;
 import io.millrace.common.ErrorCode;
@@ -134,10 +133,7 @@ public record ReassignmentApis(MetadataService metadata) {
           PartitionMove.newBuilder()
               .setTopic(before.existingTopic(key.topicId()).name())
               .setPartition(key.partition())
-              .addAllFrom(
-                  before.existingRaftGroup(key).voters().stream()
-                      .map(ReplicaEntry::broker)
-                      .toList())
+              .addAllFrom(before.existingRaftGroup(key).voterBrokers())
               .addAllTo(moves.get(key)));
     }
     return response.build();

@@ -8,12 +8,10 @@ import io.millrace.broker.cluster.metadata.MetadataRaftGroup;
 import io.millrace.broker.cluster.metadata.state.MetadataResults;
 import io.millrace.broker.cluster.metadata.state.PartitionEntry;
 import io.millrace.broker.cluster.metadata.state.RaftGroupId;
-import io.millrace.broker.cluster.metadata.state.RaftMember;
-import io.millrace.broker.cluster.metadata.state.ReplicaEntry;
 import io.millrace.broker.cluster.metadata.state.TopicEntry;
 import io.millrace.broker.common.EventLog;
 import io.millrace.broker.common.Platform;
-import io.millrace.broker.datadir.LocalBroker;
+import io.millrace.broker.raft.RaftMember;
 import io.millrace.broker.replica.RaftGroupMembers;
 import io.millrace.broker.replica.Replica;
 import io.millrace.broker.replica.lifecycle.ReplicaManager;
@@ -48,43 +46,22 @@ import java.util.concurrent.TimeUnit;
  *
  * <p>Threading: thread-safe. Commands block while they wait for other brokers.
  */
-public final class ReplicaAdmin {
+public record ReplicaAdmin(
+    String clusterId,
+    int brokerId,
+    MetadataRaftGroup metadataGroup,
+    MetadataService metadata,
+    ReplicaManager replicas,
+    LocalRaftGroups raftGroups,
+    ReplicaSource source,
+    EventLog events,
+    ClusterClock clock) {
 
   private static final long CATCH_UP_TIMEOUT_MILLIS = 10_000;
   private static final long TRANSFER_TIMEOUT_MILLIS = 10_000;
   private static final long COMMAND_TIMEOUT_MILLIS = 20_000;
   private static final long ELECTION_TIMEOUT_MILLIS = 30_000;
   private static final long POLL_MILLIS = 100;
-
-  private final String clusterId;
-  private final int brokerId;
-  private final MetadataRaftGroup metadataGroup;
-  private final MetadataService metadata;
-  private final ReplicaManager replicas;
-  private final LocalRaftGroups raftGroups;
-  private final ReplicaSource source;
-  private final EventLog events;
-  private final ClusterClock clock;
-
-  public ReplicaAdmin(
-      LocalBroker identity,
-      MetadataRaftGroup metadataGroup,
-      MetadataService metadata,
-      ReplicaManager replicas,
-      LocalRaftGroups raftGroups,
-      ReplicaSource source,
-      EventLog events,
-      ClusterClock clock) {
-    this.clusterId = identity.clusterId();
-    this.brokerId = identity.id();
-    this.metadataGroup = metadataGroup;
-    this.metadata = metadata;
-    this.replicas = replicas;
-    this.raftGroups = raftGroups;
-    this.source = source;
-    this.events = events;
-    this.clock = clock;
-  }
 
   /** Quarantines the local replica and starts a resync, if the other replicas form a majority. */
   public RebuildReplicaResponse rebuild(RebuildReplicaRequest request) throws IOException {
@@ -108,7 +85,7 @@ public final class ReplicaAdmin {
    * @return one of those brokers; the preferred leader if possible
    */
   private int awaitInSyncMajority(RaftGroupId id, PartitionEntry assignment) {
-    List<Integer> voters = assignment.voters().stream().map(ReplicaEntry::broker).toList();
+    List<Integer> voters = assignment.voterBrokers();
     long startNanos = Platform.current().nanoTime();
     while (true) {
       OptionalLong required = requiredIndex(id, assignment);

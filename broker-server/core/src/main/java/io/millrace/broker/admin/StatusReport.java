@@ -1,14 +1,13 @@
 package io.millrace.broker.admin;
 
-import com.alipay.sofa.jraft.core.State;
 import io.micrometer.core.instrument.Meter;
 import io.micrometer.core.instrument.MeterRegistry;
+import io.millrace.broker.api.PartitionMessages;
 import io.millrace.broker.cluster.metadata.MetadataRaftGroup;
 import io.millrace.broker.cluster.metadata.state.TopicEntry;
 import io.millrace.broker.common.RejectedException;
 import io.millrace.broker.credentials.CertificateExpiry;
 import io.millrace.broker.io.DiskSpace;
-import io.millrace.broker.log.FsyncPolicy;
 import io.millrace.broker.log.LogConfig;
 import io.millrace.broker.log.LogPrefix;
 import io.millrace.broker.log.LogPrefix.SegmentStats;
@@ -106,7 +105,7 @@ public record StatusReport(
             .setHealth(health(view.health()))
             .setReason(view.reason())
             .setReplica(view.spec().self().toString())
-            .setFsync(fsync(config.fsync()));
+            .setFsync(PartitionMessages.toWire(config.fsync()));
     String topic = partitions.topicOf(view.spec().name());
     if (topic != null) {
       status.setTopic(topic);
@@ -118,13 +117,13 @@ public record StatusReport(
     if (running != null) {
       PartitionLog log = running.log();
       status
-          .setRole(role(running.nodeState()))
+          .setRole(running.role())
           .setTerm(running.term())
           .setLeader(running.leader())
           .setFirstIndex(log.firstIndex())
           .setLastIndex(log.lastIndex())
           .setAppliedIndex(running.appliedIndex())
-          .setCommitIndex(running.jraftAppliedIndex())
+          .setCommitIndex(running.raftAppliedIndex())
           .setLogStartOffset(log.logStartOffset())
           .setLogEndOffset(log.logEndOffset())
           .setBytes(log.sizeBytes())
@@ -160,11 +159,7 @@ public record StatusReport(
   private void addRetentionPlan(
       Partition partition, TopicSettings settings, ReplicaStatus.Builder status) {
     TopicEntry topic = metadataGroup.state().topic(partition.id().topicId());
-    var policy =
-        new RetentionPolicy(
-            settings.getRetentionMillis(),
-            settings.getRetentionBytes(),
-            topic == null ? 0 : topic.restoredMillis());
+    var policy = RetentionPolicy.of(settings, topic == null ? 0 : topic.restoredMillis());
     LogPrefix log = partition.log().prefix();
     try {
       long start = partition.maintenance().logStartUnder(policy);
@@ -224,24 +219,6 @@ public record StatusReport(
     };
   }
 
-  private static io.millrace.protocol.message.FsyncPolicy fsync(FsyncPolicy policy) {
-    return switch (policy) {
-      case ALWAYS -> io.millrace.protocol.message.FsyncPolicy.FSYNC_ALWAYS;
-      case INTERVAL -> io.millrace.protocol.message.FsyncPolicy.FSYNC_INTERVAL;
-      case OS -> io.millrace.protocol.message.FsyncPolicy.FSYNC_OS;
-    };
-  }
-
-  private static ReplicaRole role(State state) {
-    return switch (state) {
-      case STATE_LEADER, STATE_TRANSFERRING -> ReplicaRole.ROLE_LEADER;
-      case STATE_CANDIDATE -> ReplicaRole.ROLE_CANDIDATE;
-      case STATE_FOLLOWER -> ReplicaRole.ROLE_FOLLOWER;
-      case STATE_ERROR -> ReplicaRole.ROLE_ERROR;
-      default -> ReplicaRole.ROLE_NONE;
-    };
-  }
-
   /**
    * Returns the broker-wide metrics, named like {@code millrace.connections.closed,reason=TLS}. A
    * timer reports its count. Series of topics and groups are left out to keep the response small.
@@ -294,9 +271,5 @@ public record StatusReport(
         .setHangs(replicas.isDiskHung())
         .setSlow(replicas.isDiskSlow())
         .build();
-  }
-
-  public List<Integer> unreachedPeers() {
-    return downPeers.get();
   }
 }

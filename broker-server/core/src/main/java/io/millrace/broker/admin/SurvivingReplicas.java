@@ -2,11 +2,9 @@ package io.millrace.broker.admin;
 
 import static java.util.Objects.requireNonNull;
 
-import com.alipay.sofa.jraft.entity.PeerId;
 import io.millrace.broker.cluster.metadata.state.PartitionEntry;
-import io.millrace.broker.cluster.metadata.state.RaftMember;
 import io.millrace.broker.cluster.metadata.state.ReplicaEntry;
-import io.millrace.broker.jraft.PeerIds;
+import io.millrace.broker.raft.RaftMember;
 import io.millrace.protocol.message.EntryRange;
 import io.millrace.protocol.message.ReplicaStateResponse;
 import io.millrace.protocol.message.SurvivingReplica;
@@ -56,20 +54,19 @@ record SurvivingReplicas(
   }
 
   static RaftMember memberOf(ReplicaStateResponse state) {
-    PeerId peer = PeerIds.parse(state.getReplica());
-    return new RaftMember(PeerIds.brokerOf(peer), peer.getIdx());
+    return RaftMember.parse(state.getReplica());
   }
 
   private Optional<ReplicaStateResponse> stateOf(ReplicaEntry replica) {
     return Optional.ofNullable(states.get(replica.broker()))
-        .filter(state -> memberOf(state).equals(RaftMember.of(replica)));
+        .filter(state -> memberOf(state).equals(replica.member()));
   }
 
   SurvivingReplica describe(ReplicaEntry replica) {
     SurvivingReplica.Builder held =
         SurvivingReplica.newBuilder()
             .setBroker(replica.broker())
-            .setReplica(RaftMember.of(replica).toString());
+            .setReplica(replica.member().toString());
     stateOf(replica)
         .ifPresent(
             state ->

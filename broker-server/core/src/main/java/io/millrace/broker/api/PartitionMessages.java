@@ -23,6 +23,7 @@ import io.millrace.protocol.message.CommitPartition;
 import io.millrace.protocol.message.CommitResult;
 import io.millrace.protocol.message.DeleteRecordsPartition;
 import io.millrace.protocol.message.DeleteRecordsResult;
+import io.millrace.protocol.message.FsyncPolicy;
 import io.millrace.protocol.message.GroupEraseRequest;
 import io.millrace.protocol.message.GroupEraseResult;
 import io.millrace.protocol.message.OffsetFetchResult;
@@ -261,5 +262,13 @@ public final class PartitionMessages {
 
   static OffsetRange range(long first, long end) {
     return OffsetRange.newBuilder().setFirst(first).setEnd(end).build();
+  }
+
+  public static FsyncPolicy toWire(io.millrace.broker.log.FsyncPolicy policy) {
+    return switch (policy) {
+      case ALWAYS -> FsyncPolicy.FSYNC_ALWAYS;
+      case INTERVAL -> FsyncPolicy.FSYNC_INTERVAL;
+      case OS -> FsyncPolicy.FSYNC_OS;
+    };
   }
 }

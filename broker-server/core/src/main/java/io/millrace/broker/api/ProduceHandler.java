@@ -1,5 +1,6 @@
 package io.millrace.broker.api;
 
+import io.millrace.broker.log.FsyncPolicy;
 import io.millrace.broker.partition.Partition;
 import io.millrace.broker.partition.PartitionLookup;
 import io.millrace.broker.partition.append.AppendOptions;
@@ -8,7 +9,6 @@ import io.millrace.common.ErrorCode;
 import io.millrace.protocol.batch.BatchHeader;
 import io.millrace.protocol.frame.Errors;
 import io.millrace.protocol.message.ErrorInfo;
-import io.millrace.protocol.message.FsyncPolicy;
 import io.millrace.protocol.message.ProduceBatch;
 import io.millrace.protocol.message.ProduceRequest;
 import io.millrace.protocol.message.ProduceResponse;
@@ -129,22 +129,17 @@ public record ProduceHandler(
   }
 
   private static ProduceResult toResult(
-      Partition partition, AppendResult result, io.millrace.broker.log.FsyncPolicy policyBefore) {
+      Partition partition, AppendResult result, FsyncPolicy policyBefore) {
     if (!result.status().isOk()) {
       return error(result.status().toInfo());
     }
-    // If the policy has changed meanwhile, only the weaker one is certain.
-    FsyncPolicy fsync =
-        switch (policyBefore.weaker(partition.fsyncPolicyAt(result.baseOffset()))) {
-          case ALWAYS -> FsyncPolicy.FSYNC_ALWAYS;
-          case INTERVAL -> FsyncPolicy.FSYNC_INTERVAL;
-          case OS -> FsyncPolicy.FSYNC_OS;
-        };
+    // Report the weaker of the policies before and after the append. It may have changed between.
+    FsyncPolicy fsync = policyBefore.weaker(partition.fsyncPolicyAt(result.baseOffset()));
     return ProduceResult.newBuilder()
         .setBaseOffset(result.baseOffset())
         .setTerm(result.term())
         .setDuplicate(result.duplicate())
-        .setFsync(fsync)
+        .setFsync(PartitionMessages.toWire(fsync))
         .setLogStartOffset(partition.logStartOffset())
         .build();
   }

@@ -217,10 +217,7 @@ public final class ClusterMetadata implements MetadataService {
     String name = request.getName();
     TopicEntry topic = state().topic(name);
     TopicChanges changes =
-        topic == null
-            ? request.getChanges()
-            : TopicSettingsRules.withDefaults(
-                topic.overrides(), request.getChanges(), topicDefaults.get());
+        topic == null ? request.getChanges() : resolveResets(topic, request.getChanges());
     var command = MetadataCommands.alterTopic(name, request.getTopicId(), changes).toBuilder();
     command.getAlterTopicBuilder().addAllAdded(added);
     long deadline = deadline(request.getContext());
@@ -229,6 +226,11 @@ public final class ClusterMetadata implements MetadataService {
         .thenCompose(result -> retryWithKeyCheck(command, result, deadline))
         .thenCompose(result -> awaitPartitions(name, partitions, result, deadline))
         .thenApply(result -> alterResponse(name, partitions, result));
+  }
+
+  /** Makes the resets among a topic's changes return to the cluster's defaults. */
+  public TopicChanges resolveResets(TopicEntry topic, TopicChanges changes) {
+    return TopicSettingsRules.withDefaults(topic.overrides(), changes, topicDefaults.get());
   }
 
   /** Sets where new topics get their default settings. The Kafka module stores them. */

@@ -200,10 +200,7 @@ final class CommandPreparer {
 
   private void prepareAlter(AlterTopic.Builder alter) {
     String name = alter.getName();
-    TopicEntry topic = group.state().topic(name);
-    if (topic == null) {
-      throw RejectedException.unknownTopic(name);
-    }
+    TopicEntry topic = group.state().requireTopic(name);
     if (!alter.getId().isEmpty() && !alter.getId().equals(Uuids.toBytes(topic.id()))) {
       throw new RejectedException(
           ErrorCode.UNKNOWN_TOPIC, "topic %s was deleted and recreated with another id", name);
@@ -265,10 +262,7 @@ final class CommandPreparer {
   }
 
   private void prepareDelete(DeleteTopic.Builder delete) {
-    TopicEntry topic = group.state().topic(delete.getName());
-    if (topic == null) {
-      throw RejectedException.unknownTopic(delete.getName());
-    }
+    TopicEntry topic = group.state().requireTopic(delete.getName());
     if (delete.getId().isEmpty()) {
       delete.setId(Uuids.toBytes(topic.id()));
     }

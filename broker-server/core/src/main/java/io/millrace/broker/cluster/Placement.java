@@ -54,6 +54,12 @@ public final class Placement {
       leaders.merge(brokers.get(0), 1, Integer::sum);
     }
 
+    /** Undoes {@link #add}. */
+    public void remove(List<Integer> brokers) {
+      brokers.forEach(broker -> replicas.merge(broker, -1, Integer::sum));
+      leaders.merge(brokers.get(0), -1, Integer::sum);
+    }
+
     /** Orders the candidates for a partition by how well their racks suit its other brokers. */
     public Comparator<Integer> byRack(Collection<Integer> others, int voters) {
       return Comparator.comparingInt(broker -> racks.excess(broker, others, voters));

@@ -34,8 +34,9 @@ public final class BrokerConfig {
   public static final int MAX_BROKER_ID = 65_535;
 
   /**
-   * Fits a few MiB of other batches plus the largest one. That has just over 20 MiB, if compaction
-   * could not compress a record as well as its producer did.
+   * The lowest limit on the size of a frame between brokers. It fits the largest batch and a few
+   * MiB of others. The largest has just over 20 MiB, if compaction could not compress a record as
+   * well as its producer did.
    */
   private static final int MIN_PEER_FRAME_BYTES = 24 << 20;
 
@@ -535,8 +536,10 @@ public final class BrokerConfig {
   }
 
   /**
-   * An idle connection takes 4 KiB, but a hostile one can hold 200 KiB of buffers. Half of the file
-   * descriptors are left for other uses, because a replica fails if it cannot open a segment.
+   * Returns one connection for each 512 KiB of heap, and at most half of the file descriptors.
+   *
+   * <p>An idle connection takes 4 KiB, but a hostile one can hold 200 KiB of buffers. Half of the
+   * file descriptors are left for other uses, because a replica fails if it cannot open a segment.
    */
   static int defaultConnections(long heapBytes, long fileDescriptors) {
     return (int) Math.min(Math.max(100, heapBytes / (512 * KIB)), fileDescriptors / 2);

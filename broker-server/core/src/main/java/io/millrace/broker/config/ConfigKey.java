@@ -27,8 +27,9 @@ public record ConfigKey<T extends @Nullable Object>(
   private static final List<String> SIZE_UNITS = List.of("kib", "mib", "gib");
 
   /**
-   * Defines the heap budget for one kind of replicated state. The maximum of its default keeps a
-   * listing of the whole state below the frame size limit of clients.
+   * Defines the heap budget for one kind of replicated state. The default is at most 128 MiB, even
+   * on a large heap. A client can ask for all of that state in one response, and it would reject a
+   * larger one.
    */
   public static ConfigKey<Long> stateMemory(String name, String contents) {
     return new ConfigKey<>(

@@ -208,11 +208,6 @@ public final class DataDirectory implements AutoCloseable {
     return Optional.of(lastRun.previousBootId()).filter(bootId -> !bootId.isEmpty());
   }
 
-  /** Returns whether this is the first run or the last one ended with {@link #closeCleanly}. */
-  public boolean cleanStop() {
-    return lastRun.wasClean();
-  }
-
   /** Returns whether the machine rebooted without a clean shutdown of the broker. */
   public boolean unsyncedBytesMayBeLost() {
     return lastRun.unsyncedBytesMayBeLost();

@@ -42,6 +42,8 @@ final class FetchCredit {
   }
 
   void consume(long sentRecords, long sentBytes) {
+    assert sentRecords >= 0 && sentBytes >= 0 : "only the client grants credit";
+    assert sentBytes == 0 || isAvailable() : "a batch may exceed the credit, but needs some";
     records -= sentRecords;
     bytes -= sentBytes;
   }

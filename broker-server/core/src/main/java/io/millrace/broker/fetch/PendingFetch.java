@@ -3,8 +3,8 @@ package io.millrace.broker.fetch;
 import io.millrace.broker.common.Failure;
 import io.millrace.broker.common.FatalErrorHandler;
 import io.millrace.broker.common.Futures;
+import io.millrace.broker.common.ReproducibleHashCode;
 import io.millrace.broker.common.Scheduler;
-import io.millrace.broker.common.SeededIdentity;
 import io.millrace.broker.partition.Partition;
 import io.millrace.broker.partition.common.Callbacks;
 import io.millrace.broker.partition.read.FetchWaiter;
@@ -44,7 +44,7 @@ import org.slf4j.LoggerFactory;
  * <p>Thread-safe. Attempts run one at a time on the reader executor, and wakeups during an attempt
  * are coalesced. The first of completion, cancellation and shutdown wins.
  */
-final class PendingFetch extends SeededIdentity implements FetchWaiter {
+final class PendingFetch extends ReproducibleHashCode implements FetchWaiter {
 
   private static final Logger LOG = LoggerFactory.getLogger(PendingFetch.class);
 
@@ -79,7 +79,10 @@ final class PendingFetch extends SeededIdentity implements FetchWaiter {
     this.hasCredit = new FetchCredit(params).isAvailable();
   }
 
-  /** Only a confirmed leader may reject a position as too high, so such a fetch confirms first. */
+  /**
+   * Makes the first attempt. If a position is above the high watermark, this first confirms the
+   * leadership with a majority, because that position may be valid on a newer leader.
+   */
   void start() {
     List<Partition> behindClient = new ArrayList<>();
     for (FetchParams.Target target : params.targets()) {

@@ -1,7 +1,6 @@
 package io.millrace.broker.group;
 
 import com.google.protobuf.Int64Value;
-import com.google.protobuf.Message;
 import io.millrace.broker.common.Failure;
 import io.millrace.common.ErrorCode;
 import java.util.List;
@@ -69,10 +68,8 @@ final class AdminOperation {
     }
     request = null;
     if (end.applied()) {
-      long fence = Math.max(end.index(), minEpoch);
-      frozenFenceEpoch = fence;
-      Message response = Int64Value.of(fence);
-      effects.add(new Effect.Respond(proposed.handle, response));
+      frozenFenceEpoch = Math.max(end.index(), minEpoch);
+      effects.add(new Effect.Respond(proposed.handle, Int64Value.of(frozenFenceEpoch)));
     } else if (end.stale()) {
       frozen = false;
       String text = "Group " + proposed.header.group() + " has changed since it was found idle";

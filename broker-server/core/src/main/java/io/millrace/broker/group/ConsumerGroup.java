@@ -363,18 +363,14 @@ final class ConsumerGroup {
   /** Returns the next time at which {@link #tick} has work to do. */
   long dueMillis() {
     long due = dirty && inFlight == null ? notBeforeMillis : GroupCoordinator.NEVER;
-    if (entry != null) {
-      for (MemberEntry member : entry.members().values()) {
-        MemberSession session = session(member.id());
-        due = Math.min(due, session.dueMillis(member));
-        if (!isLeaving(member.id()) && !expired.contains(member.id())) {
-          due = Math.min(due, session.expiryMillis(member));
-        }
+    for (MemberEntry member : members()) {
+      MemberSession session = session(member.id());
+      due = Math.min(due, session.dueMillis(member));
+      if (!isLeaving(member.id()) && !expired.contains(member.id())) {
+        due = Math.min(due, session.expiryMillis(member));
       }
-    } else if (isRemovable()) {
-      due = Long.MIN_VALUE;
     }
-    return due;
+    return isRemovable() ? Long.MIN_VALUE : due;
   }
 
   private void advance(long nowMillis, List<Effect> effects) {
@@ -615,14 +611,11 @@ final class ConsumerGroup {
 
   /** Returns whether this object has no state worth keeping. */
   boolean isRemovable() {
-    return isIdle() && !adminOperation.isFrozen();
-  }
-
-  private boolean isIdle() {
     return entry == null
         && joining.isEmpty()
         && leaving.isEmpty()
         && inFlight == null
-        && adminOperation.request() == null;
+        && adminOperation.request() == null
+        && !adminOperation.isFrozen();
   }
 }

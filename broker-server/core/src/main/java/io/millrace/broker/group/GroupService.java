@@ -278,7 +278,7 @@ public final class GroupService implements CoordinatorRuntime.Coordinator {
     FatalErrorHandler.watch(
         runtime.<Void>submit(
             () -> {
-              perform(step.run(view(), nowMillis()));
+              perform(step.run(view(), runtime.nowMillis()));
               return completedFuture(null);
             },
             error -> {
@@ -289,7 +289,7 @@ public final class GroupService implements CoordinatorRuntime.Coordinator {
 
   @Override
   public void start(long term) {
-    perform(coordinator.started(view(), term, nowMillis()));
+    perform(coordinator.started(view(), term, runtime.nowMillis()));
   }
 
   @Override
@@ -299,7 +299,7 @@ public final class GroupService implements CoordinatorRuntime.Coordinator {
 
   @Override
   public void metadataChanged() {
-    perform(coordinator.changed(view(), nowMillis()));
+    perform(coordinator.changed(view(), runtime.nowMillis()));
   }
 
   @Override
@@ -309,7 +309,7 @@ public final class GroupService implements CoordinatorRuntime.Coordinator {
 
   @Override
   public void tick() {
-    perform(coordinator.tick(view(), nowMillis()));
+    perform(coordinator.tick(view(), runtime.nowMillis()));
   }
 
   private GroupCoordinator.View view() {
@@ -365,7 +365,7 @@ public final class GroupService implements CoordinatorRuntime.Coordinator {
                   () -> {
                     // The sessions of an earlier term no longer exist.
                     if (term == runtime.term()) {
-                      perform(coordinator.onProposalResult(view(), name, end, nowMillis()));
+                      perform(coordinator.onProposalResult(view(), name, end, runtime.nowMillis()));
                     }
                   });
             })
@@ -401,9 +401,5 @@ public final class GroupService implements CoordinatorRuntime.Coordinator {
 
   private static ProposalResult updateFailed(ErrorCode code, Object cause) {
     return ProposalResult.failed(new Failure(code, "The group update failed: " + cause));
-  }
-
-  private long nowMillis() {
-    return runtime.nowMillis();
   }
 }

@@ -25,8 +25,8 @@ import java.util.concurrent.CompletableFuture;
 import java.util.stream.Collectors;
 
 /**
- * Both sides of BARRIER_PROGRESS, which finds the barriers that a group has reached. Thread-safe
- * and non-blocking.
+ * Asks the leaders of a topic's partitions which barrier a group has reached, and answers that
+ * request (BARRIER_PROGRESS) on this broker. Thread-safe and non-blocking.
  */
 public record BarrierProgress(PartitionLookup partitions, LeaderCaller leaders) {
 

@@ -22,8 +22,16 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Appends barriers to the partitions that this broker leads, publishes new partition counts, and
- * checks the gates at which groups are waiting.
+ * Adds partitions to a topic without breaking the order of its keys. On each partition that this
+ * broker leads, it takes three steps:
+ *
+ * <ol>
+ *   <li>It appends a <em>barrier</em>. That entry separates the records that were routed with the
+ *       old partition count from those with the new one.
+ *   <li>Once all partitions have their barrier, it publishes the new count to the producers.
+ *   <li>It lets a consumer group read past the barrier once that group has finished the older
+ *       records of the same keys. Until then, the group waits at its {@link BarrierGate}.
+ * </ol>
  *
  * <p>The driver is stateless and every step is idempotent, so a new leader continues where the old
  * one stopped. {@link #pass} runs on one thread and may block.
@@ -51,14 +59,17 @@ public record GrowthDriver(
       if (topic.pendingPartitions() > 0 && led.stream().anyMatch(p -> p.id().partition() == 0)) {
         publish(topic);
       }
-      checkHolds(topic, led);
+      openGates(topic, led);
     }
-    liftBlockingSeals();
+    cancelChecksThatBlockProducers();
     return grown.isEmpty() ? IDLE_MILLIS : INTERVAL_MILLIS;
   }
 
-  /** Cancels each {@link EmptyTopicCheck} that holds up a producer. Its broker may have crashed. */
-  private void liftBlockingSeals() throws InterruptedException {
+  /**
+   * Cancels each {@link EmptyTopicCheck} that has made a partition reject a write. The broker that
+   * began the check may have crashed, and the partition would then reject writes forever.
+   */
+  private void cancelChecksThatBlockProducers() throws InterruptedException {
     for (Partition partition : partitions.all()) {
       long seal = partition.rules().blockingSeal();
       TopicEntry topic = seal == 0 ? null : metadata.state().topic(partition.id().topicId());
@@ -75,7 +86,8 @@ public record GrowthDriver(
     int count = topic.partitions().size();
     List<Partition> missing =
         led.stream().filter(p -> p.barrierGates().barriers().newest() < count).toList();
-    // Producers pause from the first barrier to the last, so begin only if all can be appended.
+    // Append barriers only if the leader of every partition responds. Producers pause from the
+    // first barrier to the last, so a missing leader would prolong that pause.
     if (!missing.isEmpty() && newestBarriers(topic).size() >= count) {
       missing.forEach(partition -> partition.maintenance().appendBarrier(count));
     }
@@ -102,8 +114,13 @@ public record GrowthDriver(
     return Platform.current().join(progress.collect(topic, request(topic, "", 0)));
   }
 
-  /** Takes the gates before asking, so that no gate is opened by a response older than itself. */
-  private void checkHolds(TopicEntry topic, List<Partition> led) {
+  /**
+   * Asks the other partitions how far each waiting group has got, and opens its gate accordingly.
+   *
+   * <p>The gates are collected before the question is sent. A group gets a new gate when its
+   * offsets are reset, and an answer from before the reset would open that gate too early.
+   */
+  private void openGates(TopicEntry topic, List<Partition> led) {
     Map<BarrierGate, Integer> gates = new LinkedHashMap<>();
     for (Partition partition : led) {
       for (BarrierGate gate : partition.barrierGates().takeUnchecked()) {

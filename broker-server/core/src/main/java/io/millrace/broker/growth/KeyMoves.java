@@ -29,7 +29,8 @@ record KeyMoves(List<Integer> counts) {
   /**
    * Decides which barriers of a partition a group may pass.
    *
-   * @param reached the last barrier that the group has reached in each partition, where known
+   * @param reached for each partition whose leader has responded, the partition count of the last
+   *     barrier that the group has reached there
    */
   BarrierGate.Check check(int partition, Map<Integer, Integer> reached) {
     for (int to = 1; to < counts.size(); to++) {

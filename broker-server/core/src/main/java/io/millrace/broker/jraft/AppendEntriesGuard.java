@@ -20,7 +20,7 @@ import java.util.function.Consumer;
  *
  * <p>It also verifies the CRC of each batch.
  */
-public final class AppendEntriesGuard {
+final class AppendEntriesGuard {
 
   /** The state of the local replica. */
   public interface Applied {

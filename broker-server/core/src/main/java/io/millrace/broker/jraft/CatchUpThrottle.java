@@ -12,7 +12,7 @@ import java.util.concurrent.TimeUnit;
  * <p>Only entries that reduce the lag count towards the limit. The follower therefore catches up
  * even if producers write faster than the limit. Not thread-safe.
  */
-public final class CatchUpThrottle {
+final class CatchUpThrottle {
 
   /** A follower may run this far ahead of the limit, because a pause ends only at a recheck. */
   static final long BURST_MILLIS = 2 * SendBudget.RECHECK_MILLIS;

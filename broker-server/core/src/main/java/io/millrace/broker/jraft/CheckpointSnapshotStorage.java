@@ -17,7 +17,7 @@ import org.jspecify.annotations.Nullable;
  * A JRaft snapshot storage that holds only an index, a term and a configuration, in memory.
  *
  * <p>At startup it describes the replica's checkpoint. Later snapshots exist only to make JRaft
- * truncate its log prefix (see {@code PrefixTruncator}). They need not be durable, because a
+ * truncate its log prefix (see {@link PrefixSnapshots}). They need not be durable, because a
  * checkpoint covering them is written first.
  *
  * <p>No snapshot data is ever transferred. InstallSnapshot only tells a follower that it is too far
@@ -25,7 +25,7 @@ import org.jspecify.annotations.Nullable;
  *
  * <p>Threading: thread-safe.
  */
-public final class CheckpointSnapshotStorage implements SnapshotStorage {
+final class CheckpointSnapshotStorage implements SnapshotStorage {
 
   /** A placeholder required by JRaft. */
   public static final String URI = "millrace:checkpoint";

@@ -31,7 +31,7 @@ import org.jspecify.annotations.Nullable;
  *
  * <p>Thread-safe. The lock order is the replicator, this object, the budget.
  */
-public final class FollowerFlow implements SendBudget.Sender {
+final class FollowerFlow implements SendBudget.Sender {
 
   /**
    * What a flow needs to know about its leader.

@@ -2,36 +2,45 @@ package io.millrace.broker.jraft;
 
 import static java.util.Objects.requireNonNull;
 
+import com.alipay.sofa.jraft.core.State;
 import com.alipay.sofa.jraft.entity.PeerId;
 import com.alipay.sofa.jraft.rpc.RpcRequests.AppendEntriesRequest;
 import com.alipay.sofa.jraft.util.ThreadId;
 import io.millrace.broker.replica.RaftContext;
-import io.millrace.broker.replica.ReplicaMembers;
+import io.millrace.broker.replica.Replica;
+import io.millrace.jraft.NodeHooks;
 import java.util.Map;
 import java.util.concurrent.ConcurrentHashMap;
 
 /** Keeps a {@link FollowerFlow} for each follower of one replica. Thread-safe. */
-public final class FollowerFlows implements RaftNodeOptions.FlowControl {
+final class FollowerFlows {
 
   private final RaftContext context;
-  private final ReplicaMembers members;
+  private final JRaftNode node;
   private final FollowerFlow.Leader leader;
   private final Map<String, FollowerFlow> byMember = new ConcurrentHashMap<>();
 
-  public FollowerFlows(RaftContext context, ReplicaMembers members, FollowerFlow.Leader leader) {
-    this.context = context;
-    this.members = members;
-    this.leader = leader;
+  FollowerFlows(JRaftNode node, Replica replica) {
+    this.context = node.context;
+    this.node = node;
+    this.leader =
+        new FollowerFlow.Leader(
+            replica.log()::lastIndex,
+            () -> node.impl.getNodeState() == State.STATE_TRANSFERRING,
+            replica.isReadOnFollowers());
   }
 
   /**
-   * Installs the {@code GatedReplicator} if it is missing. Each term has new replicators. A new one
-   * reads nothing until its first probe has ended.
+   * Called before JRaft handles the outcome of a probe or of InstallSnapshot.
+   *
+   * <p>Installs the {@code GatedReplicator} if it is missing. Each term has new replicators. A new
+   * one reads nothing until its first probe has ended.
+   *
+   * @return false if the member's replicator is being stopped, and must not get the outcome
    */
-  @Override
-  public boolean probeEnded(String member) {
+  boolean probeEnded(String member) {
     PeerId peer = PeerIds.parse(member);
-    ThreadId replicator = members.replicatorOf(peer);
+    ThreadId replicator = NodeHooks.replicatorOf(node.impl, node.replicators, peer);
     if (replicator != null) {
       flowOf(peer, replicator).probed();
     }
@@ -53,8 +62,8 @@ public final class FollowerFlows implements RaftNodeOptions.FlowControl {
     return flow;
   }
 
-  @Override
-  public Runnable sending(AppendEntriesRequest request) {
+  /** Called for each request with entries. Returns an action to run when it has an outcome. */
+  Runnable sending(AppendEntriesRequest request) {
     return requireNonNull(byMember.get(request.getPeerId())).sending(request);
   }
 }

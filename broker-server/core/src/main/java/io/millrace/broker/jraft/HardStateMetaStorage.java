@@ -19,7 +19,7 @@ import java.io.IOException;
  * saves fail as well. Otherwise a vote could be stored with the previous term, and the replica
  * could vote twice after a restart.
  */
-public final class HardStateMetaStorage implements RaftMetaStorage {
+final class HardStateMetaStorage implements RaftMetaStorage {
 
   private final HardStateStore store;
   private final String group;

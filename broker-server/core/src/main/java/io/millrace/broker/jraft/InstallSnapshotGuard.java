@@ -12,7 +12,7 @@ import io.millrace.broker.common.Probe;
  * <p>The leader repeats the request until it succeeds. After the resync it does, because the
  * follower then has the snapshot's last entry (Raft figure 13, rule 6).
  */
-public final class InstallSnapshotGuard {
+final class InstallSnapshotGuard {
 
   /** The state of the local replica. */
   public interface Log {

@@ -11,14 +11,14 @@ import io.millrace.broker.raft.flow.SendBudget;
  * Sets every JRaft option explicitly and documents the choice. A test fails if a JRaft upgrade adds
  * an option that is not set here.
  */
-public final class NodeOptionsFactory {
+final class NodeOptionsFactory {
 
   private static final int MIB = 1024 * 1024;
 
   private NodeOptionsFactory() {}
 
   /** Sets the options common to all groups. The caller adds storage, state machine and members. */
-  public static void apply(RaftNodeOptions options, RaftSettings settings) {
+  static void apply(RaftNodeOptions options, RaftSettings settings) {
     options.setElectionTimeoutMs(settings.electionTimeoutMillis());
     // Priority decay would delay failover. Leaders are balanced by leadership transfer instead.
     options.setElectionPriority(-1);

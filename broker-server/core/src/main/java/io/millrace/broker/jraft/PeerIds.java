@@ -2,41 +2,36 @@ package io.millrace.broker.jraft;
 
 import com.alipay.sofa.jraft.entity.PeerId;
 import com.alipay.sofa.jraft.util.Endpoint;
+import io.millrace.broker.raft.RaftMember;
+import java.util.Collection;
+import java.util.List;
 import org.jspecify.annotations.Nullable;
 
-/**
- * Symbolic JRaft peer ids of the form {@code b<brokerId>:0:<generation>}.
- *
- * <p>JRaft persists peer ids in configuration entries and votes. Keeping addresses out of them lets
- * a broker move to another host or port.
- */
-public final class PeerIds {
+/** Converts between a {@link RaftMember} and JRaft's peer id, which has the same text. */
+final class PeerIds {
 
   private static final char PREFIX = 'b';
 
   private PeerIds() {}
 
-  public static PeerId of(int brokerId, int generation) {
-    return new PeerId(PREFIX + Integer.toString(brokerId), 0, generation);
+  static PeerId of(RaftMember member) {
+    return new PeerId(PREFIX + Integer.toString(member.broker()), 0, member.generation());
   }
 
-  /** Returns a replica's id in the form in which configurations store it. */
-  public static String nameOf(int brokerId, int generation) {
-    return of(brokerId, generation).toString();
+  static List<PeerId> of(Collection<RaftMember> members) {
+    return members.stream().map(PeerIds::of).toList();
   }
 
-  public static PeerId parse(String text) {
-    PeerId peer = new PeerId();
-    if (!peer.parse(text)) {
-      throw new IllegalArgumentException(
-          "'" + text + "' is not a peer id; expected b<broker>:0:<generation>");
-    }
-    brokerOf(peer.getEndpoint());
-    return peer;
+  static RaftMember memberOf(PeerId peer) {
+    return new RaftMember(brokerOf(peer), peer.getIdx());
+  }
+
+  static PeerId parse(String name) {
+    return of(RaftMember.parse(name));
   }
 
   /** Returns the broker id, or 0 for the empty peer. */
-  public static int brokerOf(@Nullable PeerId peer) {
+  static int brokerOf(@Nullable PeerId peer) {
     return peer == null || peer.isEmpty() ? 0 : brokerOf(peer.getEndpoint());
   }
 
@@ -45,7 +40,7 @@ public final class PeerIds {
    *
    * @throws IllegalArgumentException if the endpoint was not created by {@link #of}
    */
-  public static int brokerOf(Endpoint endpoint) {
+  static int brokerOf(Endpoint endpoint) {
     String host = endpoint.getIp();
     try {
       if (host.charAt(0) == PREFIX && endpoint.getPort() == 0) {

@@ -1,8 +1,8 @@
 package io.millrace.broker.jraft;
 
 import com.alipay.sofa.jraft.ReplicatorGroup;
-import com.alipay.sofa.jraft.conf.Configuration;
 import com.alipay.sofa.jraft.core.ForgottenReplicators;
+import com.alipay.sofa.jraft.core.State;
 import com.alipay.sofa.jraft.entity.PeerId;
 import com.alipay.sofa.jraft.error.RemotingException;
 import com.alipay.sofa.jraft.option.RpcOptions;
@@ -20,8 +20,13 @@ import com.alipay.sofa.jraft.util.Endpoint;
 import com.google.protobuf.Message;
 import io.millrace.broker.common.Mark;
 import io.millrace.broker.common.Probe;
+import io.millrace.broker.log.FsyncPolicy;
+import io.millrace.broker.peer.PeerNetwork;
 import io.millrace.broker.peer.PeerRequestException;
+import io.millrace.broker.raft.RaftMember;
 import io.millrace.pools.RaftPools;
+import io.millrace.protocol.message.ElectionStep.Kind;
+import java.util.Collection;
 import java.util.concurrent.Executor;
 import java.util.function.IntConsumer;
 import org.jspecify.annotations.Nullable;
@@ -37,7 +42,13 @@ final class PeerRpcClient implements RpcClient {
   private static final long MIN_TIMEOUT_MILLIS = 1000;
 
   @SuppressWarnings("NullAway.Init") // Set by init.
-  RaftNodeOptions.Group group;
+  private ReplicaView view;
+
+  @SuppressWarnings("NullAway.Init") // Set by init.
+  private PeerNetwork network;
+
+  @SuppressWarnings("NullAway.Init") // Set by init.
+  private FollowerFlows flows;
 
   @SuppressWarnings("NullAway.Init") // Set by registerConnectEventListener.
   private ReplicatorGroup replicators;
@@ -46,25 +57,29 @@ final class PeerRpcClient implements RpcClient {
 
   @Override
   public boolean init(RpcOptions options) {
-    group = ((RaftNodeOptions) options).group;
-    group.replicators().accept(replicators);
+    view = ((RaftNodeOptions) options).view;
+    network = view.node.context.network();
+    flows = new FollowerFlows(view.node, view.replica);
+    view.node.replicators = replicators;
     // The work takes the node lock, so it must not run on the event loop.
     reconnector = brokerId -> RpcUtils.runInThread(() -> restartReplicators(brokerId));
-    group.network().addConnectListener(reconnector);
+    network.addConnectListener(reconnector);
     return true;
   }
 
   /** Resumes replication as soon as a peer reconnects, instead of waiting for JRaft's timer. */
   private void restartReplicators(int brokerId) {
-    Configuration members = group.members().get();
-    for (PeerId peer : members.getPeers()) {
-      if (PeerIds.brokerOf(peer) == brokerId) {
-        ForgottenReplicators.start(replicators, peer, false);
-      }
+    // A peer can connect before the node has initialized its replicators.
+    if (view.node.impl.getNodeState() != State.STATE_UNINITIALIZED) {
+      restartReplicators(brokerId, view.replica.members().voters(), false);
+      restartReplicators(brokerId, view.replica.members().learners(), true);
     }
-    for (PeerId peer : members.getLearners()) {
-      if (PeerIds.brokerOf(peer) == brokerId) {
-        ForgottenReplicators.start(replicators, peer, true);
+  }
+
+  private void restartReplicators(int brokerId, Collection<RaftMember> members, boolean learners) {
+    for (RaftMember member : members) {
+      if (member.broker() == brokerId) {
+        ForgottenReplicators.start(replicators, PeerIds.of(member), learners);
       }
     }
   }
@@ -72,13 +87,13 @@ final class PeerRpcClient implements RpcClient {
   @Override
   public void shutdown() {
     if (reconnector != null) {
-      group.network().removeConnectListener(reconnector);
+      network.removeConnectListener(reconnector);
     }
   }
 
   @Override
   public boolean checkConnection(Endpoint endpoint) {
-    return group.network().isConnected(PeerIds.brokerOf(endpoint));
+    return network.isConnected(PeerIds.brokerOf(endpoint));
   }
 
   /**
@@ -142,20 +157,21 @@ final class PeerRpcClient implements RpcClient {
   private void send(
       int brokerId, Lane lane, Object request, InvokeCallback callback, long timeoutMs)
       throws PeerRequestException {
-
     if (request instanceof RequestVoteRequest vote) {
-      group.campaigns().accept(vote);
+      Kind kind = vote.getPreVote() ? Kind.ASKED_PRE_VOTES : Kind.ASKED_VOTES;
+      view.replica.elections().add(kind, vote.getTerm(), 0, "");
     }
-    if (!group.network().isConnected(brokerId) || group.network().detector().isOneWay(brokerId)) {
+    if (!network.isConnected(brokerId) || network.detector().isOneWay(brokerId)) {
       throw PeerRequestException.notSent("not connected to broker " + brokerId);
     }
-    long leastMillis = lane == Lane.ELECTIONS ? group.policy().backoffMillis() : MIN_TIMEOUT_MILLIS;
-    group
-        .transport()
+    long leastMillis =
+        lane == Lane.ELECTIONS ? view.replica.electionPolicy().backoffMillis() : MIN_TIMEOUT_MILLIS;
+    view.node
+        .transport
         .sendQueue(brokerId, lane)
         .send(
             (Message) request,
-            lane == Lane.ENTRIES && group.requiresFsync().getAsBoolean(),
+            lane == Lane.ENTRIES && view.replica.log().config().fsync() == FsyncPolicy.ALWAYS,
             callback,
             Math.max(timeoutMs, leastMillis));
   }
@@ -175,17 +191,17 @@ final class PeerRpcClient implements RpcClient {
     return (response, error) -> {
       callback.complete(response, error);
       if (request instanceof RequestVoteRequest vote && !vote.getPreVote()) {
-        group.policy().voterResponded(brokerId, vote.getTerm());
+        view.replica.electionPolicy().voterResponded(brokerId, vote.getTerm());
       }
     };
   }
 
   private InvokeCallback observedEntries(AppendEntriesRequest request, InvokeCallback callback) {
-    Runnable release = group.flowControl().sending(request);
+    Runnable release = flows.sending(request);
     return (response, error) -> {
       release.run(); // First, because JRaft's callback sends the next entries.
       callback.complete(response, error);
-      group.afterAppend().run();
+      view.listener.followerResponded();
     };
   }
 
@@ -195,9 +211,9 @@ final class PeerRpcClient implements RpcClient {
             ? probe.getPeerId()
             : ((InstallSnapshotRequest) request).getPeerId();
     return (response, error) -> {
-      if (group.flowControl().probeEnded(member)) {
+      if (flows.probeEnded(member)) {
         callback.complete(response, error);
-        group.afterAppend().run();
+        view.listener.followerResponded();
       }
     };
   }
@@ -206,14 +222,16 @@ final class PeerRpcClient implements RpcClient {
       int brokerId, AppendEntriesRequest heartbeat, InvokeCallback callback) {
     return (response, error) -> {
       if (response != null) {
-        group.policy().followerResponded(brokerId, response instanceof AppendEntriesResponse);
+        view.replica
+            .electionPolicy()
+            .followerResponded(brokerId, response instanceof AppendEntriesResponse);
       }
       callback.complete(response, error);
       PeerId follower = PeerIds.parse(heartbeat.getPeerId());
       if (response instanceof AppendEntriesResponse answer) {
         ForgottenReplicators.resumeIfStalled(
             replicators, follower, () -> Probe.mark(Mark.STALLED_REPLICATOR));
-        group.quiescentFollowers().responded(replicators, follower, heartbeat, answer);
+        view.node.quiescentFollowers.responded(replicators, follower, heartbeat, answer);
       } else {
         ForgottenReplicators.rememberInstallSnapshot(replicators, follower);
       }

@@ -2,6 +2,7 @@ package io.millrace.broker.jraft;
 
 import com.alipay.sofa.jraft.rpc.RpcRequests.AppendEntriesRequest;
 import io.millrace.broker.peer.PeerNetwork;
+import io.millrace.jraft.JRaftRuntime;
 import io.millrace.jraft.TickTimer;
 import io.millrace.pools.RaftPools;
 import io.millrace.protocol.frame.ApiKind;
@@ -29,6 +30,11 @@ import java.util.stream.Stream;
  * <p>Thread-safe. {@link #handle} runs on event loops and never blocks.
  */
 public final class RaftTransport implements AutoCloseable {
+
+  // A broker creates its transport before it uses anything else of JRaft.
+  static {
+    JRaftRuntime.ensureStarted();
+  }
 
   /** Sends the responses to one frame, from any thread. */
   public interface Responder {

@@ -10,7 +10,7 @@ import com.alipay.sofa.jraft.storage.RaftMetaStorage;
 import com.alipay.sofa.jraft.storage.SnapshotStorage;
 
 /** Supplies a replica's storage implementations to its JRaft node. */
-public record ReplicaStorages(LogStorage log, SnapshotStorage snapshots, RaftMetaStorage hardState)
+record ReplicaStorages(LogStorage log, SnapshotStorage snapshots, RaftMetaStorage hardState)
     implements JRaftServiceFactory {
 
   @Override

@@ -4,7 +4,6 @@ import com.alipay.sofa.jraft.entity.EnumOutter.EntryType;
 import com.alipay.sofa.jraft.entity.LogEntry;
 import com.alipay.sofa.jraft.option.LogStorageOptions;
 import com.alipay.sofa.jraft.storage.LogStorage;
-import com.google.protobuf.InvalidProtocolBufferException;
 import io.millrace.broker.common.Mark;
 import io.millrace.broker.common.Probe;
 import io.millrace.broker.log.BatchEntry;
@@ -16,9 +15,6 @@ import io.millrace.broker.raft.storage.ConfigurationHistory;
 import io.millrace.broker.raft.storage.ReplicaFiles;
 import io.millrace.jraft.DeferredAppends;
 import io.millrace.pools.RaftPools;
-import io.millrace.protocol.batch.ControlBatch;
-import io.millrace.protocol.batch.ControlType;
-import io.millrace.protocol.batch.InvalidBatchException;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.util.ArrayList;
@@ -39,21 +35,10 @@ import org.slf4j.LoggerFactory;
  * then counts this replica towards the commit quorum. With the journal module, the method may
  * return earlier, and {@link DeferredAppends} holds JRaft back instead.
  *
- * <p>For example, on a follower whose last two entries came from a leader that has failed:
- *
- * <pre>
- * JRaft calls                  the log
- * getTerm(7)                   answers 2, as the new leader expects, so 1 to 7 match
- * getTerm(8)                   answers 2, but the leader's entry 8 has term 3
- * truncateSuffix(7)            removes 8 and 9, which were never committed
- * appendEntries([8, 9, 10])    writes all three, fsyncs them and returns 3
- *                              only now does JRaft tell the leader that it has them
- * </pre>
- *
  * <p>Exceptions go to the failure callback, and JRaft sees a failed result. Throwing into JRaft
  * would leave pending proposals without a response.
  */
-public final class SegmentLogStorage implements LogStorage {
+final class SegmentLogStorage implements LogStorage {
 
   private static final Logger LOG = LoggerFactory.getLogger(SegmentLogStorage.class);
 
@@ -70,7 +55,8 @@ public final class SegmentLogStorage implements LogStorage {
   private volatile Runnable onPrefixTruncated = () -> {};
 
   /**
-   * Creates the storage. Call {@link #load} before starting the node.
+   * Creates the storage. The configurations in {@code files} must be loaded, because JRaft hangs on
+   * shutdown if a storage fails to initialize.
    *
    * @param onWritten called on the log thread after each append and truncation
    * @param onFailure called on any thread when a read or write fails
@@ -82,20 +68,7 @@ public final class SegmentLogStorage implements LogStorage {
     this.configurations = files.configurations();
     this.onWritten = onWritten;
     this.onFailure = onFailure;
-  }
-
-  /**
-   * Loads the configuration history from the checkpoint and the log. This is separate from {@link
-   * #init} because JRaft hangs on shutdown if a storage fails to initialize.
-   */
-  public void load() throws IOException {
-    long replayFrom = log.firstIndex();
-    if (checkpoint != null) {
-      checkpoint.getConfigurationsList().forEach(configurations::add);
-      replayFrom = checkpoint.getIndex() + 1;
-    }
-    log.forEachControl(replayFrom, this::addIfConfiguration);
-    raftFirstIndex = log.firstIndex();
+    this.raftFirstIndex = log.firstIndex();
   }
 
   /** Sets a listener that runs on the log thread when {@link #raftFirstIndex()} advances. */
@@ -110,19 +83,9 @@ public final class SegmentLogStorage implements LogStorage {
   @Override
   public boolean init(LogStorageOptions options) {
     for (ConfigurationAt at : configurations.upTo(Long.MAX_VALUE)) {
-      options.getConfigurationManager().add(ConfigurationHistory.toJRaft(at));
+      options.getConfigurationManager().add(Configurations.toJRaft(at));
     }
     return true;
-  }
-
-  private void addIfConfiguration(BatchEntry entry) {
-    try {
-      if (ControlBatch.decode(entry.batch()).type() == ControlType.CONF) {
-        configurations.add(ConfigurationHistory.fromBatch(entry));
-      }
-    } catch (InvalidBatchException | InvalidProtocolBufferException e) {
-      throw new IllegalStateException("entry " + entry.index() + " cannot be decoded", e);
-    }
   }
 
   @Override
@@ -196,7 +159,7 @@ public final class SegmentLogStorage implements LogStorage {
     // Record configurations first, so that any checkpoint covering these entries includes them.
     for (LogEntry entry : entries) {
       if (entry.getType() == EntryType.ENTRY_TYPE_CONFIGURATION) {
-        configurations.add(ConfigurationHistory.at(entry));
+        configurations.add(Configurations.at(entry));
       }
     }
     try {
@@ -236,7 +199,7 @@ public final class SegmentLogStorage implements LogStorage {
     return switch (entry.getType()) {
       // Replicators read this buffer concurrently, so its position must not change.
       case ENTRY_TYPE_DATA -> entry.getData().duplicate();
-      case ENTRY_TYPE_CONFIGURATION -> ConfigurationHistory.toBatch(entry);
+      case ENTRY_TYPE_CONFIGURATION -> Configurations.toBatch(entry);
       default ->
           throw new IllegalStateException(
               "entry " + entry.getId() + " has type " + entry.getType());

@@ -8,7 +8,6 @@ import com.alipay.sofa.jraft.entity.LogId;
 import com.alipay.sofa.jraft.error.LogEntryCorruptedException;
 import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.millrace.broker.raft.message.ConfigurationAt;
-import io.millrace.broker.raft.storage.ConfigurationHistory;
 import java.nio.ByteBuffer;
 import org.jspecify.annotations.Nullable;
 
@@ -32,7 +31,7 @@ final class StoredEntry extends LogEntry {
     this.storage = storage;
     setId(new LogId(index, term));
     if (configuration != null) {
-      ConfigurationHistory.fill(this, configuration.getConfiguration());
+      Configurations.fill(this, configuration.getConfiguration());
     }
   }
 

@@ -1,10 +1,21 @@
 /**
- * Carries JRaft's messages over the broker's peer connections.
+ * Adapts the JRaft library to the broker. No other package of the broker uses its types, and a
+ * first reader can skip this one: {@link io.millrace.broker.replica.RaftNode} says what it does.
  *
- * <p>Start with {@link io.millrace.broker.jraft.RaftTransport}. A request leaves through {@code
- * PeerRpcClient}. On the receiving broker it passes through {@code RaftTransport}, the group's
- * {@code RaftGroupInbox} and the checks in {@link io.millrace.broker.jraft.NodeMessages}. {@link
- * io.millrace.broker.jraft.PeerSendQueue} combines the requests of all Raft groups, and {@code
- * QuiescentFollowers} keeps idle partitions cheap.
+ * <ul>
+ *   <li><b>The node.</b> Start with {@code JRaftNode}. {@code NodeOptionsFactory} explains every
+ *       option, and {@code StateMachineBridge} passes on the committed entries.
+ *   <li><b>Storage.</b> {@code SegmentLogStorage} makes the partition log JRaft's log. {@code
+ *       HardStateMetaStorage} keeps the term and vote. {@code PrefixSnapshots} makes JRaft give up
+ *       old entries.
+ *   <li><b>Transport.</b> A request leaves through {@code PeerRpcClient}, and {@code PeerSendQueue}
+ *       combines those of all groups. On the receiving broker it passes through {@code
+ *       RaftTransport}, the group's {@code RaftGroupInbox} and the checks in {@code
+ *       RaftRequestHandler}. {@code QuiescentFollowers} keeps idle partitions cheap.
+ *   <li><b>Flow control.</b> {@code FollowerFlow} lets a replicator read only what the peer's send
+ *       budget allows.
+ * </ul>
+ *
+ * <p>Whatever goes beyond JRaft's public interfaces is listed in {@code docs/inside/jraft.md}.
  */
 package io.millrace.broker.jraft;

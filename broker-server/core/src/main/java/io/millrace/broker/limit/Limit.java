@@ -133,12 +133,4 @@ public final class Limit {
     var report = ReachedLimit.newBuilder().setSubject(subject).setOwner(owner).setRemedy(remedy);
     return full ? Stream.of(report.setUsed(used).setMax(max).build()) : Stream.empty();
   }
-
-  String subject() {
-    return subject;
-  }
-
-  String remedy() {
-    return remedy;
-  }
 }

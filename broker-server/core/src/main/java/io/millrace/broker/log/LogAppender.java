@@ -105,6 +105,7 @@ final class LogAppender {
     } finally {
       state.disk.writeBuffers().release(buffer);
     }
+    assert flushedPosition == cursor.position() : "readers see only bytes that are in the file";
     publish(state.view.segments(), epochs);
   }
 
@@ -167,6 +168,8 @@ final class LogAppender {
   /** Closes the active segment and starts a new one. */
   void roll() throws IOException {
     state.view.active().close(cursor, epochs);
+    assert cursor.index() > state.view.active().name().firstIndex()
+        : "a closed segment has an entry, so that the next one gets another name";
     LogSegment next = state.newSegment(cursor.nextSegment());
     SegmentCursor start = next.create(state.identity, cursor.endEntry().logTime(), cursor.term());
     Probe.mark(Mark.NEW_SEGMENT);

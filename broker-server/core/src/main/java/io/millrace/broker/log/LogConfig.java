@@ -23,12 +23,8 @@ public record LogConfig(
     Objects.requireNonNull(fsync, "fsync");
     if (segmentBytes < MIN_SEGMENT_BYTES || segmentBytes > MAX_SEGMENT_BYTES) {
       throw new IllegalArgumentException(
-          "segmentBytes is "
-              + segmentBytes
-              + ", must be from "
-              + MIN_SEGMENT_BYTES
-              + " to "
-              + MAX_SEGMENT_BYTES);
+          "segmentBytes is %s, must be from %s to %s"
+              .formatted(segmentBytes, MIN_SEGMENT_BYTES, MAX_SEGMENT_BYTES));
     }
     if (segmentMillis < 0) {
       throw new IllegalArgumentException(

@@ -145,7 +145,11 @@ public final class LogPrefix {
     return bytes;
   }
 
-  /** Like {@link PartitionLog#logTimeAt}, but needs no I/O for the {@link #setStart start}. */
+  /**
+   * Returns the log time at which a record was appended, or -1 if it is unknown or the record has
+   * been compacted. Uses only the index, which has an entry wherever record batches follow a TIME
+   * batch. Needs no I/O for the {@link #setStart start}.
+   */
   public long logTimeAt(long offset) throws IOException {
     Position position = positionOf(offset);
     if (position == null) {

@@ -80,17 +80,6 @@ final class LogReader {
     throw new CorruptIndexException(segment, "offset " + offset + " not found");
   }
 
-  /** Uses only the index, which has an entry wherever record batches follow a TIME batch. */
-  static long logTimeAt(LogView view, long offset) throws IOException {
-    if (offset < view.logStartOffset() || offset >= view.logEndOffset()) {
-      return -1;
-    }
-    LogSegment segment = view.fromOffset(offset).get(0);
-    long time = floor(segment, IndexEntry::offset, offset).logTime();
-    // A resynced log has no time before its first TIME batch.
-    return time >= 0 ? time : view.endOf(segment).firstLogTime();
-  }
-
   /** Starts at the last index entry whose field is at most {@code key}, or else the first one. */
   private static HeaderIterator search(
       LogView view, LogSegment segment, ToLongFunction<IndexEntry> field, long key)

@@ -104,6 +104,8 @@ final class LogSyncer {
   }
 
   private void advanceTo(LogView view) throws IOException {
+    assert view.recoveryPoint().index() >= recoveryPoint.index()
+        : "only a truncation lowers the recovery point";
     recoveryPoint = view.recoveryPoint();
     isRecoveryPointSynced = false;
     view.active().index().writeRecoveryPoint(view.end());

@@ -64,6 +64,8 @@ record LogTruncator(
           appender.resume(kept, cursor, view.epochs().upTo(lastIndexKept));
         });
 
+    assert syncer.recoveryPoint().index() <= lastIndexKept
+        : "recovery would take a missing entry below the recovery point for corruption";
     for (int i = affected.size() - 1; i > 0; i--) {
       affected.get(i).delete(state.disk);
     }

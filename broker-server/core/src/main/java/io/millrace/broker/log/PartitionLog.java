@@ -285,12 +285,6 @@ public final class PartitionLog implements ReadableLog, AutoCloseable {
     return slice == null ? FetchSlice.empty(offset) : slice;
   }
 
-  /** Returns a slice that omits no records, and whose only limit is its size. */
-  public FetchSlice slice(long offset, long endOffset, int maxBytes) throws IOException {
-    var limits = new ReadLimits(Long.MAX_VALUE, maxBytes, maxBytes);
-    return slice(offset, endOffset, AbortedOffsets.NONE, limits);
-  }
-
   /** Visits the control batches at or after an index, in order. The visitor may keep them. */
   public void forEachControl(long fromIndex, Consumer<BatchEntry> visitor) throws IOException {
     BatchEntry entry =
@@ -309,12 +303,6 @@ public final class PartitionLog implements ReadableLog, AutoCloseable {
    */
   public @Nullable ByteBuffer readAtOffset(long offset) throws IOException {
     return indexes.lookUp(view -> LogReader.readAtOffset(view, offset));
-  }
-
-  /** Returns the log time at which a record was appended, or -1 if it is unknown. */
-  public long logTimeAt(long offset) throws IOException {
-    Long time = indexes.lookUp(view -> LogReader.logTimeAt(view, offset));
-    return time == null ? -1 : time;
   }
 
   /** Returns the first record in {@code [fromOffset, endOffset)} at or after a time, or null. */

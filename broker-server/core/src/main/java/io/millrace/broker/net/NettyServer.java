@@ -187,22 +187,18 @@ public final class NettyServer implements AutoCloseable {
     return (InetSocketAddress) bound.channel().localAddress();
   }
 
-  /** Rejects further client requests with SHUTTING_DOWN. Brokers are still served. */
-  public void beginShutdown() {
-    shuttingDown = true;
-  }
-
   public int inFlightRequests() {
     return connections.stream().mapToInt(NettyConnection::inFlightRequests).sum();
   }
 
   /**
-   * Rejects new client requests and waits until the responses to earlier ones are sent.
+   * Rejects new client requests with SHUTTING_DOWN and waits until the responses to earlier ones
+   * are sent. Brokers are still served.
    *
    * @return false if the wait timed out
    */
   public boolean drain(long maxMillis) {
-    beginShutdown();
+    shuttingDown = true;
     long deadline = Platform.current().nanoTime() + TimeUnit.MILLISECONDS.toNanos(maxMillis);
     while (connections.stream().anyMatch(NettyConnection::hasPendingClientWork)) {
       if (Platform.current().nanoTime() - deadline >= 0) {

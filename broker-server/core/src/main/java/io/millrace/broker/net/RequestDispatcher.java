@@ -88,6 +88,7 @@ final class RequestDispatcher extends ChannelInboundHandlerAdapter {
     NettyResponder responder = new NettyResponder(connection, kind, frame.correlation());
     connection.requestStarted();
     if (admit(kind, responder)) {
+      // If the request proposes several batches, their replication starts together.
       RaftPools.submitTogether(() -> call(handler, kind, frame, responder));
     }
   }

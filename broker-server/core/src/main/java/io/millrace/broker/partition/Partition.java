@@ -281,6 +281,7 @@ public final class Partition implements PartitionView, ReplicaStateMachine {
   private void applyRecords(
       long index, long term, ByteBuffer batch, @Nullable ProposalCallback local) {
     long baseOffset = state.append(BatchHeader.recordCount(batch, batch.position()));
+    assert baseOffset == highWatermark : "offsets have neither gaps nor overlaps";
     if (BatchHeader.isTransactional(batch, batch.position())) {
       BatchId batchId = requireNonNull(BatchId.of(batch, batch.position()));
       transactions.applyBatch(batchId, baseOffset, state.nextOffset());
@@ -333,7 +334,7 @@ public final class Partition implements PartitionView, ReplicaStateMachine {
   }
 
   @Override
-  public void applyBatchEnd(long lastIndex) {
+  public void entriesApplied(long lastIndex) {
     verifyLogEndOffset(lastIndex);
     assert highWatermark >= notifiedHighWatermark : "the high watermark never decreases";
     assert logStartOffset <= highWatermark : "only committed records are deleted";
@@ -361,7 +362,10 @@ public final class Partition implements PartitionView, ReplicaStateMachine {
     }
   }
 
-  /** Followers can commit records before the leader writes them. Fetches wait for that write. */
+  /**
+   * Wakes the readers if the records just written are already committed. That happens when the
+   * followers form a majority before the leader has written them.
+   */
   private void logAppended(long baseOffset) {
     if (baseOffset < highWatermark) {
       wakeReaders();

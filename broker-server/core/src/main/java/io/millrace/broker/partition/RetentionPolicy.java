@@ -3,6 +3,7 @@ package io.millrace.broker.partition;
 import io.millrace.broker.log.LogPrefix;
 import io.millrace.broker.log.LogPrefix.SegmentStats;
 import io.millrace.broker.partition.append.LogClock;
+import io.millrace.protocol.message.TopicSettings;
 import io.millrace.protocol.topic.SegmentDefaults;
 import java.io.IOException;
 import java.util.List;
@@ -37,8 +38,9 @@ public record RetentionPolicy(long millis, long bytes, long restoredMillis) {
     }
   }
 
-  public RetentionPolicy(long millis, long bytes) {
-    this(millis, bytes, 0);
+  public static RetentionPolicy of(TopicSettings settings, long restoredMillis) {
+    return new RetentionPolicy(
+        settings.getRetentionMillis(), settings.getRetentionBytes(), restoredMillis);
   }
 
   public boolean isUnlimited() {

@@ -9,17 +9,10 @@ import org.slf4j.LoggerFactory;
  * Logs exceptions from a response handler, so that one Raft group cannot break the connection that
  * all groups share. A rejected execution is expected when the requester has shut down.
  */
-final class ContainedHandler implements PeerNetwork.ResponseHandler {
+record ContainedHandler(int brokerId, PeerNetwork.ResponseHandler handler)
+    implements PeerNetwork.ResponseHandler {
 
   private static final Logger LOG = LoggerFactory.getLogger(ContainedHandler.class);
-
-  private final int brokerId;
-  private final PeerNetwork.ResponseHandler handler;
-
-  ContainedHandler(int brokerId, PeerNetwork.ResponseHandler handler) {
-    this.brokerId = brokerId;
-    this.handler = handler;
-  }
 
   @Override
   public void onResponse(Frame frame) {

@@ -26,7 +26,7 @@ public interface ReplicaStateMachine {
   void apply(long index, long term, ByteBuffer batch, @Nullable ProposalCallback local);
 
   /** Called after a series of {@link #apply} calls, so that waiters can be woken once. */
-  void applyBatchEnd(long lastIndex);
+  void entriesApplied(long lastIndex);
 
   /**
    * Called on the log's writer thread after an append or truncation. The entry may already have

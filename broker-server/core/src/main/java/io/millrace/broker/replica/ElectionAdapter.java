@@ -1,17 +1,18 @@
 package io.millrace.broker.replica;
 
-import com.alipay.sofa.jraft.core.State;
 import io.millrace.broker.peer.PeerNetwork;
 import io.millrace.broker.peer.PeerSymptoms;
 import io.millrace.broker.raft.election.ElectionPolicy;
-import io.millrace.jraft.DynamicTimeouts;
-import io.millrace.jraft.RaftTimers;
 import io.millrace.protocol.message.PeerPingRequest.Symptom;
+import io.millrace.protocol.message.ReplicaRole;
 import java.util.List;
 
-/** Connects an {@link ElectionPolicy} to a JRaft node and the failure detector. Decides nothing. */
+/**
+ * Connects an {@link ElectionPolicy} to a {@link RaftNode} and the failure detector. Decides
+ * nothing.
+ */
 record ElectionAdapter(Replica replica, PeerNetwork network)
-    implements ElectionPolicy.Node, ElectionPolicy.Brokers, RaftTimers.Campaigns {
+    implements ElectionPolicy.Node, ElectionPolicy.Brokers {
 
   static ElectionPolicy newPolicy(Replica replica, RaftContext context) {
     var config =
@@ -32,7 +33,7 @@ record ElectionAdapter(Replica replica, PeerNetwork network)
 
   @Override
   public boolean isFollower() {
-    return replica.nodeState() == State.STATE_FOLLOWER;
+    return replica.role() == ReplicaRole.ROLE_FOLLOWER;
   }
 
   @Override
@@ -42,7 +43,8 @@ record ElectionAdapter(Replica replica, PeerNetwork network)
 
   @Override
   public boolean hasStopped() {
-    return !replica.nodeState().isActive();
+    ReplicaRole role = replica.role();
+    return role == ReplicaRole.ROLE_ERROR || role == ReplicaRole.ROLE_NONE;
   }
 
   @Override
@@ -73,7 +75,7 @@ record ElectionAdapter(Replica replica, PeerNetwork network)
 
   @Override
   public void restartTimer(int intervalMillis, int jitterMillis) {
-    DynamicTimeouts.restartElectionTimer(replica.node, intervalMillis, jitterMillis);
+    replica.node.restartElectionTimer(intervalMillis, jitterMillis);
   }
 
   @Override
@@ -86,15 +88,5 @@ record ElectionAdapter(Replica replica, PeerNetwork network)
     PeerSymptoms symptoms = network.symptoms();
     return !symptoms.peersWith(Symptom.HUNG_DISK).contains(broker)
         && !symptoms.peersWith(Symptom.LOW_DISK).contains(broker);
-  }
-
-  @Override
-  public void began() {
-    replica.electionPolicy().campaignBegan();
-  }
-
-  @Override
-  public long voteTimeoutMillis() {
-    return replica.electionPolicy().voteTimeoutMillis();
   }
 }

@@ -1,6 +1,6 @@
 package io.millrace.broker.replica;
 
-import com.alipay.sofa.jraft.entity.PeerId;
+import io.millrace.broker.raft.RaftMember;
 import java.util.Collection;
 import java.util.HashSet;
 import java.util.List;
@@ -17,20 +17,20 @@ final class HeartbeatTally {
   /** Completes as soon as the remaining responses cannot change the outcome. */
   final CompletableFuture<Boolean> confirmed = new CompletableFuture<>();
 
-  private final List<Collection<PeerId>> voterSets;
-  private final Set<PeerId> following = new HashSet<>();
-  private final Set<PeerId> failed = new HashSet<>();
+  private final List<Collection<RaftMember>> voterSets;
+  private final Set<RaftMember> following = new HashSet<>();
+  private final Set<RaftMember> failed = new HashSet<>();
 
   /** Empty sets of voters are ignored. */
-  HeartbeatTally(List<Collection<PeerId>> voterSets) {
+  HeartbeatTally(List<Collection<RaftMember>> voterSets) {
     this.voterSets = voterSets.stream().filter(voters -> !voters.isEmpty()).toList();
   }
 
-  List<PeerId> voters() {
+  List<RaftMember> voters() {
     return voterSets.stream().flatMap(Collection::stream).distinct().toList();
   }
 
-  void add(PeerId voter, boolean follows) {
+  void add(RaftMember voter, boolean follows) {
     boolean won;
     boolean lost;
     synchronized (this) {
@@ -43,7 +43,7 @@ final class HeartbeatTally {
     }
   }
 
-  private boolean isMajority(Predicate<PeerId> counts) {
+  private boolean isMajority(Predicate<RaftMember> counts) {
     return voterSets.stream()
         .allMatch(voters -> voters.stream().filter(counts).count() > voters.size() / 2);
   }

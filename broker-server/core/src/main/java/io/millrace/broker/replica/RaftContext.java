@@ -6,8 +6,6 @@ import io.millrace.broker.io.Disk;
 import io.millrace.broker.io.DiskLane;
 import io.millrace.broker.io.DiskSpace;
 import io.millrace.broker.io.RateThrottler;
-import io.millrace.broker.jraft.QuiescentFollowers;
-import io.millrace.broker.jraft.RaftTransport;
 import io.millrace.broker.peer.PeerNetwork;
 import io.millrace.broker.raft.RaftSettings;
 import io.millrace.broker.raft.flow.SendBudgets;
@@ -26,8 +24,7 @@ public record RaftContext(
     Disk disk,
     HardStateStore hardState,
     PeerNetwork network,
-    RaftTransport requests,
-    QuiescentFollowers quiescentFollowers,
+    RaftNode.Factory nodes,
     RaftSettings settings,
     DiskSpace diskSpace,
     DiskLane diskLane,

@@ -1,6 +1,6 @@
 package io.millrace.broker.replica;
 
-import com.alipay.sofa.jraft.entity.PeerId;
+import io.millrace.broker.raft.RaftMember;
 import java.util.List;
 
 /**
@@ -17,8 +17,8 @@ public record RaftGroupMembers(
     long index,
     long entryTerm,
     boolean settled,
-    List<PeerId> voters,
-    List<PeerId> learners) {
+    List<RaftMember> voters,
+    List<RaftMember> learners) {
 
   public RaftGroupMembers {
     voters = List.copyOf(voters);

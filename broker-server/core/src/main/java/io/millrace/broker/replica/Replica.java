@@ -1,15 +1,8 @@
 package io.millrace.broker.replica;
 
-import com.alipay.sofa.jraft.core.NodeImpl;
-import com.alipay.sofa.jraft.core.State;
-import com.alipay.sofa.jraft.entity.Task;
-import io.millrace.broker.jraft.HardStateMetaStorage;
-import io.millrace.broker.jraft.PeerIds;
-import io.millrace.broker.jraft.StateMachineBridge;
 import io.millrace.broker.log.PartitionLog;
 import io.millrace.broker.log.segment.CorruptLogException;
 import io.millrace.broker.raft.ProposalCallback;
-import io.millrace.broker.raft.ProposalFailure;
 import io.millrace.broker.raft.RaftGroup;
 import io.millrace.broker.raft.ReplicaStateMachine;
 import io.millrace.broker.raft.election.ElectionPolicy;
@@ -17,8 +10,8 @@ import io.millrace.broker.raft.message.Checkpoint;
 import io.millrace.broker.raft.message.ConfigurationAt;
 import io.millrace.broker.raft.storage.ConfigurationHistory;
 import io.millrace.broker.raft.storage.ReplicaFiles;
-import io.millrace.jraft.NodeHooks;
 import io.millrace.pools.RaftPools;
+import io.millrace.protocol.message.ReplicaRole;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.util.List;
@@ -27,7 +20,7 @@ import java.util.concurrent.CompletableFuture;
 import org.jspecify.annotations.Nullable;
 
 /**
- * A running member of a Raft group: a JRaft node, its log and its state machine. {@link
+ * A running member of a Raft group: a {@link RaftNode}, its log and its state machine. {@link
  * ReplicaWiring} starts it. An instance cannot be restarted after {@link #stop}.
  *
  * <p>The way of one entry through the replicas of a group:
@@ -60,11 +53,11 @@ public final class Replica implements RaftGroup {
   private final ElectionPolicy electionPolicy;
   private final ProposalGate gate = new ProposalGate();
   private final Runnable onStopped;
-  final HardStateMetaStorage metaStorage;
-  final NodeImpl node;
+  private final ElectionHistory elections;
+  final RaftNode node;
 
   @SuppressWarnings("NullAway.Init") // Set before the node starts.
-  StateMachineBridge bridge;
+  ReplicaApplier applier;
 
   @SuppressWarnings("NullAway.Init") // Set before the node starts.
   ReplicaRetention retention;
@@ -86,11 +79,10 @@ public final class Replica implements RaftGroup {
     this.configurations = files.configurations();
     this.failure = failure;
     this.onStopped = onStopped;
-    this.metaStorage = new HardStateMetaStorage(context.hardState(), spec.groupId());
-    this.node = new NodeImpl(spec.groupId(), spec.self());
+    this.node = context.nodes().create(context, spec, files);
+    this.elections = new ElectionHistory(context.network().clock()::wallMillis);
     int timeout = context.settings().electionTimeoutMillis();
-    this.members =
-        new ReplicaMembers(spec, node, this::term, configurations, context.network(), timeout);
+    this.members = new ReplicaMembers(spec, node, configurations, context.network(), timeout);
     this.rounds =
         new QuorumRounds(
             done -> members.confirm(leaderTerm, done), RaftPools.callbacks(), context.scheduler());
@@ -99,25 +91,17 @@ public final class Replica implements RaftGroup {
 
   @Override
   public void propose(ByteBuffer batch, long expectedTerm, ProposalCallback callback) {
-    gate.pass(() -> submit(batch, expectedTerm, callback));
-  }
-
-  private void submit(ByteBuffer batch, long expectedTerm, ProposalCallback callback) {
-    Task task = new Task(batch, new StateMachineBridge.ProposalClosure(callback));
-    task.setExpectedTerm(expectedTerm);
-    if (!NodeHooks.propose(node, task)) {
-      callback.failed(new ProposalFailure(true, "the replica has stopped"));
-    }
+    gate.pass(() -> node.propose(batch, expectedTerm, callback));
   }
 
   @Override
   public boolean isLeader() {
-    return node.isLeader(false);
+    return node.isLeader();
   }
 
   @Override
   public long term() {
-    return metaStorage.getTerm();
+    return node.term();
   }
 
   @Override
@@ -147,8 +131,8 @@ public final class Replica implements RaftGroup {
     failure.storageFailed(cause);
   }
 
-  /** Stops the broker. JRaft's shared threads would otherwise swallow the error. */
-  public void fatalError(Error error) {
+  /** Stops the broker. Raft's shared threads would otherwise swallow the error. */
+  void fatalError(Error error) {
     context.executors().fatalErrorHandler().uncaughtException(Thread.currentThread(), error);
   }
 
@@ -157,34 +141,23 @@ public final class Replica implements RaftGroup {
     failure.restart(reason);
   }
 
-  /** Returns whether the replica has stopped because the leader no longer has its next entries. */
-  public boolean isTooFarBehind() {
-    return failure.isTooFarBehind();
+  public ReplicaFailure failure() {
+    return failure;
   }
 
   /** Returns the index of the last applied entry, including configuration entries. */
-  public long jraftAppliedIndex() {
-    try {
-      return node.getLastAppliedLogIndex();
-    } catch (IllegalStateException e) {
-      return 0; // The node is shutting down.
-    }
+  public long raftAppliedIndex() {
+    return node.appliedIndex();
   }
 
   /** Stops the node, which writes a final checkpoint if it is healthy, and closes the log. */
   public void stop() {
-
-    context.requests().remove(spec.groupId());
+    node.disconnect();
     // The others may be waiting for this replica as their leader or as a candidate.
-    if (hasLed || metaStorage.getVotedFor().equals(spec.self())) {
+    if (hasLed || node.hasVotedForItself()) {
       members.announceResignation();
     }
-    node.shutdown();
-    try {
-      node.join();
-    } catch (InterruptedException e) {
-      Thread.currentThread().interrupt();
-    }
+    node.stop();
     retention.stop();
     onStopped.run();
   }
@@ -194,11 +167,11 @@ public final class Replica implements RaftGroup {
     return spec.displayName();
   }
 
-  public boolean isBrokerDown(int brokerId) {
+  boolean isBrokerDown(int brokerId) {
     return context.network().detector().isDown(brokerId);
   }
 
-  public void setLeader(int brokerId) {
+  void setLeader(int brokerId) {
     leader = brokerId;
   }
 
@@ -207,7 +180,7 @@ public final class Replica implements RaftGroup {
    *
    * @return false if the replica has failed and must not serve as leader
    */
-  public boolean onLeaderStart(long term) {
+  boolean onLeaderStart(long term) {
     try {
       retention.compareLogStart();
     } catch (IOException e) {
@@ -223,8 +196,8 @@ public final class Replica implements RaftGroup {
   }
 
   /**
-   * Returns whether this replica is a full member that has had all committed entries since it
-   * started.
+   * Returns whether this replica is a full member, and has caught up with the commit index at least
+   * once since it started.
    */
   public boolean hasCaughtUp() {
     return (caughtUp || hasLed)
@@ -232,8 +205,8 @@ public final class Replica implements RaftGroup {
         && !configurations.isJoint();
   }
 
-  /** Returns the term in which this replica has led. */
-  public long onLeaderStop() {
+  /** Forgets that this replica is the leader, and returns the term in which it has led. */
+  long onLeaderStop() {
     long ended = leaderTerm == 0 ? term() : leaderTerm;
     leader = 0;
     leaderTerm = 0;
@@ -248,7 +221,7 @@ public final class Replica implements RaftGroup {
 
   /** Returns the last log index, including entries that are not written yet. */
   public long lastProposedIndex() {
-    return node.getLastLogIndex();
+    return node.lastIndex();
   }
 
   /** Returns the latest configuration entry, or an empty one with index 0. */
@@ -259,7 +232,7 @@ public final class Replica implements RaftGroup {
 
   /** Returns the index of the last applied data entry. */
   public long appliedIndex() {
-    return bridge.appliedIndex();
+    return applier.appliedIndex();
   }
 
   /**
@@ -293,12 +266,17 @@ public final class Replica implements RaftGroup {
    * for the entries that are being applied. The result lists no configurations.
    */
   public @Nullable Checkpoint copyOfState() {
-    return bridge.copyOfState();
+    return applier.copyOfState();
   }
 
   /** See {@link ReplicaStateMachine#hasWriteBacklog}. */
   public boolean hasWriteBacklog() {
-    return bridge.stateMachine.hasWriteBacklog();
+    return applier.stateMachine.hasWriteBacklog();
+  }
+
+  /** See {@link ReplicaStateMachine#isReadOnFollowers}. */
+  public boolean isReadOnFollowers() {
+    return applier.stateMachine.isReadOnFollowers();
   }
 
   public ReplicaMembers members() {
@@ -310,7 +288,7 @@ public final class Replica implements RaftGroup {
   }
 
   public ElectionHistory elections() {
-    return bridge.elections;
+    return elections;
   }
 
   public ReplicaRetention retention() {
@@ -319,15 +297,13 @@ public final class Replica implements RaftGroup {
 
   /** Returns the group's configuration, or null if this replica is not the leader. */
   public @Nullable RaftGroupMembers groupMembers() {
-    return members.leaderView(leaderTerm, jraftAppliedIndex());
+    return members.leaderView(leaderTerm, raftAppliedIndex());
   }
 
-  /**
-   * Calls {@link ReplicaMembers#becomeOnlyMember} unless this replica is the leader or has failed.
-   */
+  /** Calls {@link RaftNode#becomeOnlyMember} unless this replica is the leader or has failed. */
   public void becomeOnlyMember() {
     if (!isLeader() && !failure.hasOccurred()) {
-      members.becomeOnlyMember();
+      node.becomeOnlyMember();
     }
   }
 
@@ -341,8 +317,8 @@ public final class Replica implements RaftGroup {
     return members.votersLowOnSpace();
   }
 
-  public int brokerId() {
-    return PeerIds.brokerOf(spec.self());
+  int brokerId() {
+    return spec.self().broker();
   }
 
   public ReplicaSpec spec() {
@@ -353,7 +329,7 @@ public final class Replica implements RaftGroup {
     return log;
   }
 
-  public State nodeState() {
-    return node.getNodeState();
+  public ReplicaRole role() {
+    return node.role();
   }
 }

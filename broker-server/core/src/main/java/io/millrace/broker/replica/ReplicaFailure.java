@@ -14,16 +14,17 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Handles the first failure of a running replica. It saves what is wrong with the replica's data
+ * Handles the first failure of a running replica. If the replica's data is damaged, it saves that
  * before it tells the owner, so that a crash in between cannot let an unfit replica vote again.
  * Thread-safe.
  */
-final class ReplicaFailure {
+public final class ReplicaFailure {
 
   private static final Logger LOG = LoggerFactory.getLogger(ReplicaFailure.class);
 
-  private interface HealthChange {
-    void save() throws IOException;
+  /** Records what the owner must know about a failure. */
+  private interface Finding {
+    void record() throws IOException;
   }
 
   private final ReplicaSpec spec;
@@ -57,7 +58,7 @@ final class ReplicaFailure {
   }
 
   /** A committed entry differs from the leader's, so no part of the log can be trusted. */
-  void diverged(String reason) {
+  public void diverged(String reason) {
     Probe.mark(Mark.CORRUPTION);
     fail(
         reason,
@@ -70,26 +71,26 @@ final class ReplicaFailure {
    * here, because such a replica may safely vote again after a crash. The owner saves that it must
    * resync once the log is closed, in one write with the log's last entry.
    */
-  void tooFarBehind(String reason) {
+  public void tooFarBehind(String reason) {
     fail(reason, null, () -> tooFarBehind = true);
   }
 
-  boolean isTooFarBehind() {
+  public boolean isTooFarBehind() {
     return tooFarBehind;
   }
 
-  /** Nothing is wrong with the data. */
+  /** Stops the replica, so that its owner restarts it. Saves nothing: the data is intact. */
   void restart(String reason) {
     fail(reason, null, () -> {});
   }
 
-  private void fail(String reason, @Nullable Exception cause, HealthChange health) {
+  private void fail(String reason, @Nullable Exception cause, Finding finding) {
     if (!failed.compareAndSet(false, true)) {
       return;
     }
     LOG.error("{}: stopping the replica: {}", spec.displayName(), reason, cause);
     try {
-      health.save();
+      finding.record();
     } catch (IOException e) {
       LOG.error("{}: failed to persist the replica's health", spec.displayName(), e);
     }

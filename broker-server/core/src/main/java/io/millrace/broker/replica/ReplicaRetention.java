@@ -1,6 +1,5 @@
 package io.millrace.broker.replica;
 
-import com.alipay.sofa.jraft.core.NodeImpl;
 import io.millrace.broker.io.Disk;
 import io.millrace.broker.log.LogFailedException;
 import io.millrace.broker.log.PartitionLog;
@@ -19,21 +18,15 @@ public final class ReplicaRetention {
 
   private final Replica replica;
   private final PartitionLog log;
-  private final NodeImpl node;
   private final PrefixTruncator truncator;
   private final ReplicaStateMachine stateMachine;
   private final Disk disk;
   private final long lastIndexAtStart;
 
   ReplicaRetention(
-      Replica replica,
-      NodeImpl node,
-      PrefixTruncator truncator,
-      ReplicaStateMachine stateMachine,
-      Disk disk) {
+      Replica replica, PrefixTruncator truncator, ReplicaStateMachine stateMachine, Disk disk) {
     this.replica = replica;
     this.log = replica.log();
-    this.node = node;
     this.truncator = truncator;
     this.stateMachine = stateMachine;
     this.disk = disk;
@@ -66,9 +59,10 @@ public final class ReplicaRetention {
   private long truncatePrefix(
       long logStartOffset, long maxIndexToDrop, DeleteDelay delay, Runnable onProgress)
       throws IOException {
+    RaftNode node = replica.node;
     try {
       return truncator.advance(
-          node, logStartOffset, maxIndexToDrop, replica.jraftAppliedIndex(), delay, onProgress);
+          node.raftLog(), logStartOffset, maxIndexToDrop, node.appliedIndex(), delay, onProgress);
     } catch (LogFailedException | CorruptLogException e) {
       replica.storageFailed(e);
       throw e;
@@ -83,11 +77,12 @@ public final class ReplicaRetention {
    *     still be advanced
    */
   public boolean verifyLogStart() throws IOException {
-    return replica.jraftAppliedIndex() < lastIndexAtStart || compareLogStart();
+    return replica.raftAppliedIndex() < lastIndexAtStart || compareLogStart();
   }
 
   boolean compareLogStart() throws IOException {
-    // Read the local offset first, because retention advances the replicated one before it.
+    // Read the local offset before the replicated one. Retention advances them in the opposite
+    // order, so a deletion in between cannot look like a loss.
     long offset = log.firstStoredOffset();
     long first = log.firstIndex();
     if (stateMachine.isValidLogStart(offset)) {

@@ -1,9 +1,9 @@
 package io.millrace.broker.replica;
 
-import com.alipay.sofa.jraft.entity.PeerId;
 import io.millrace.broker.log.FsyncPolicy;
 import io.millrace.broker.log.LogConfig;
 import io.millrace.broker.log.segment.LogIdentity;
+import io.millrace.broker.raft.RaftMember;
 import io.millrace.broker.raft.storage.HardState;
 import java.nio.file.Path;
 import java.util.List;
@@ -15,7 +15,7 @@ import java.util.List;
  * @param groupId its key in JRaft and the hard state, unique among all clusters in one JVM
  * @param displayName its name in logs and errors, such as {@code orders-2}
  * @param directory the existing directory that holds the log and checkpoints
- * @param self this replica's peer id
+ * @param self this replica's name in the group's configuration
  * @param initialVoters the group's first configuration. Only these replicas may start with an empty
  *     log; all others first copy the leader's log.
  * @param preferredLeader the broker that should win the group's first election, or 0 for any
@@ -27,8 +27,8 @@ public record ReplicaSpec(
     Path directory,
     LogIdentity identity,
     LogConfig logConfig,
-    PeerId self,
-    List<PeerId> initialVoters,
+    RaftMember self,
+    List<RaftMember> initialVoters,
     int preferredLeader) {
 
   public ReplicaSpec {

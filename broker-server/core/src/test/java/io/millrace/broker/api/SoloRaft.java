@@ -72,7 +72,7 @@ public final class SoloRaft implements RaftGroup, AutoCloseable {
             log.append(List.of(new BatchEntry(applied, TERM, batch.duplicate())));
             machine.logWritten(applied);
             machine.apply(applied, TERM, batch.asReadOnlyBuffer(), callback);
-            machine.applyBatchEnd(applied);
+            machine.entriesApplied(applied);
           } catch (IOException failed) {
             throw new UncheckedIOException(failed);
           }

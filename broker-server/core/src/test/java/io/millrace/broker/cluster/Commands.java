@@ -8,10 +8,11 @@ import io.millrace.broker.cluster.metadata.state.BrokerEntry;
 import io.millrace.broker.cluster.metadata.state.ClientAddresses;
 import io.millrace.broker.cluster.metadata.state.PartitionEntry;
 import io.millrace.broker.cluster.metadata.state.RaftGroupId;
-import io.millrace.broker.cluster.metadata.state.RaftMember;
+import io.millrace.broker.cluster.metadata.state.ReplicaEntry;
 import io.millrace.broker.cluster.metadata.state.ReplicaId;
 import io.millrace.broker.cluster.metadata.state.TopicSettingsRules;
 import io.millrace.broker.common.Uuids;
+import io.millrace.broker.raft.RaftMember;
 import io.millrace.protocol.message.TopicChanges;
 import io.millrace.protocol.message.TopicSettings;
 import java.util.List;
@@ -102,7 +103,7 @@ public final class Commands {
   /** The report of a leader whose Raft configuration matches the target. */
   public static MetadataCommand reachedTarget(
       int broker, RaftGroupId key, long term, PartitionEntry target) {
-    List<RaftMember> voters = target.voters().stream().map(RaftMember::of).toList();
+    List<RaftMember> voters = target.voters().stream().map(ReplicaEntry::member).toList();
     return MetadataCommands.replicasLeft(broker, key, term, target.leaving(), voters);
   }
 }

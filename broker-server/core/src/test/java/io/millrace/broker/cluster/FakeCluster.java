@@ -110,7 +110,7 @@ public final class FakeCluster {
         any = true;
       }
       if (any) {
-        group.applyBatchEnd(applied);
+        group.entriesApplied(applied);
       }
     }
 

@@ -4,33 +4,11 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatCode;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
-import com.google.protobuf.ByteString;
-import com.google.protobuf.UnknownFieldSet;
-import io.millrace.broker.cluster.message.AlterTopic;
-import io.millrace.broker.cluster.message.CreateTopic;
-import io.millrace.broker.cluster.message.MetadataCommand;
-import io.millrace.broker.cluster.message.MetadataImage;
-import io.millrace.broker.cluster.message.ReplicasLeft;
-import io.millrace.broker.cluster.message.TopicImage;
-import io.millrace.broker.cluster.metadata.MetadataRaftGroup;
-import io.millrace.broker.cluster.metadata.state.RaftGroupId;
 import io.millrace.broker.io.DiskFile;
 import io.millrace.broker.io.ForwardingDisk;
 import io.millrace.broker.io.ForwardingFile;
 import io.millrace.broker.io.LocalDisk;
-import io.millrace.broker.log.BatchEntry;
-import io.millrace.broker.log.FsyncPolicy;
-import io.millrace.broker.log.LogConfig;
-import io.millrace.broker.log.LogListener;
-import io.millrace.broker.log.PartitionLog;
-import io.millrace.broker.log.RecoveryHint;
-import io.millrace.broker.log.RecoveryPoint;
-import io.millrace.broker.log.segment.LogIdentity;
-import io.millrace.broker.raft.message.Checkpoint;
-import io.millrace.broker.raft.storage.CheckpointStore;
 import io.millrace.broker.replica.lifecycle.BrokerStorage;
-import io.millrace.protocol.batch.ControlBatch;
-import io.millrace.protocol.batch.ControlType;
 import io.millrace.protocol.batch.Crc32c;
 import io.millrace.simulation.platform.SimulatedDisk;
 import java.io.IOException;
@@ -50,7 +28,6 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
-import org.junit.jupiter.params.provider.MethodSource;
 import org.junit.jupiter.params.provider.ValueSource;
 
 class DataDirectoryTest {
@@ -139,7 +116,6 @@ class DataDirectoryTest {
       assertThat(opened.bootstrapVoters()).containsExactly(1, 2, 3);
       assertThat(opened.topics()).isEqualTo(dir.resolve("topics"));
       assertThat(opened.raft()).isEqualTo(dir.resolve("raft"));
-      assertThat(opened.cleanStop()).isTrue();
       assertThat(opened.previousBootId()).isEmpty();
       assertThat(opened.unsyncedBytesMayBeLost()).isFalse();
     }
@@ -271,72 +247,12 @@ class DataDirectoryTest {
     }
   }
 
-  /** Field 3 held a topic's settings. */
-  private static final UnknownFieldSet RETIRED =
-      UnknownFieldSet.newBuilder().mergeLengthDelimitedField(3, ByteString.EMPTY).build();
-
-  static Stream<MetadataCommand> obsoleteCommands() {
-    return Stream.of(
-            MetadataCommand.newBuilder()
-                .setCreateTopic(CreateTopic.newBuilder().setUnknownFields(RETIRED)),
-            MetadataCommand.newBuilder()
-                .setAlterTopic(AlterTopic.newBuilder().setUnknownFields(RETIRED)),
-            MetadataCommand.newBuilder().setReplicasLeft(ReplicasLeft.newBuilder().setBroker(1)))
-        .map(MetadataCommand.Builder::build);
-  }
-
-  @ParameterizedTest
-  @MethodSource("obsoleteCommands")
-  void rejectsOlderEntryThatItWouldReplay(MetadataCommand command) throws IOException {
-    format();
-    ByteBuffer batch = ControlBatch.encode(ControlType.METADATA, command);
-    LogListener listener =
-        new LogListener() {
-          @Override
-          public void failed(String reason, Throwable cause) {}
-
-          @Override
-          public void lowerRecoveryPoint(RecoveryPoint point) {}
-        };
-    try (PartitionLog log =
-        PartitionLog.open(
-            disk,
-            DataLayout.metadataLog(dir),
-            new LogIdentity("shop", RaftGroupId.METADATA.topicId(), 0),
-            new LogConfig(FsyncPolicy.ALWAYS, 0, 1 << 20),
-            RecoveryHint.NONE,
-            listener)) {
-      log.append(List.of(new BatchEntry(1, 1, batch)));
-    }
-    assertOpenRejected(dir + " has an older format");
-    assertThatThrownBy(() -> new MetadataRaftGroup().apply(1, 1, batch, null))
-        .hasMessageContaining("older format");
-
-    writeMetadataCheckpoint(TopicImage.newBuilder());
-    assertOpenRejected(dir + " has an older format");
-    writeMetadataCheckpoint(TopicImage.newBuilder()); // Now both generations cover the entry.
-    open().close();
-  }
-
   @Test
   void lockWithoutPidChangesNothing() throws IOException {
     format();
     Files.writeString(dir.resolve("lock"), "7");
     DirectoryLock.acquireWithoutPid(dir).close();
     assertThat(dir.resolve("lock")).hasContent("7");
-  }
-
-  @Test
-  void rejectsOlderCheckpoint() throws IOException {
-    format();
-    writeMetadataCheckpoint(TopicImage.newBuilder().setUnknownFields(RETIRED));
-    assertOpenRejected(dir + " has an older format");
-  }
-
-  private void writeMetadataCheckpoint(TopicImage.Builder topic) throws IOException {
-    ByteString state = MetadataImage.newBuilder().addTopics(topic).build().toByteString();
-    CheckpointStore.open(disk, DataLayout.metadataLog(dir))
-        .write(Checkpoint.newBuilder().setIndex(1).setTerm(1).setState(state).build());
   }
 
   private static String crc(String text) {
@@ -459,7 +375,6 @@ class DataDirectoryTest {
     first.closeCleanly();
     disk.bootId = "boot-2";
     try (DataDirectory second = open()) {
-      assertThat(second.cleanStop()).isTrue();
       assertThat(second.previousBootId()).contains("boot-1");
       assertThat(second.unsyncedBytesMayBeLost()).isFalse();
     }
@@ -472,7 +387,6 @@ class DataDirectoryTest {
     first.markRecovered();
     first.close();
     try (DataDirectory second = open()) {
-      assertThat(second.cleanStop()).isFalse();
       assertThat(second.previousBootId()).contains("boot-1");
       assertThat(second.unsyncedBytesMayBeLost()).isFalse();
     }
@@ -507,7 +421,6 @@ class DataDirectoryTest {
     disk.bootId = "boot-2";
     open().closeCleanly();
     try (DataDirectory second = open()) {
-      assertThat(second.cleanStop()).isFalse();
       assertThat(second.unsyncedBytesMayBeLost()).isTrue();
     }
   }
@@ -520,7 +433,6 @@ class DataDirectoryTest {
     open().closeCleanly();
     disk.bootId = "boot-3";
     try (DataDirectory third = open()) {
-      assertThat(third.cleanStop()).isTrue();
       assertThat(third.previousBootId()).contains("boot-2");
       assertThat(third.unsyncedBytesMayBeLost()).isFalse();
     }
@@ -535,7 +447,6 @@ class DataDirectoryTest {
     Files.createDirectories(dir.resolve("topics"));
     Files.delete(dir.resolve("last-run"));
     try (DataDirectory second = open()) {
-      assertThat(second.cleanStop()).isFalse();
       assertThat(second.unsyncedBytesMayBeLost()).isTrue();
       assertThat(second.previousBootId()).isEmpty();
     }
@@ -560,7 +471,6 @@ class DataDirectoryTest {
       Files.write(lastRun, bad);
       disk.bootId = "boot-1"; // As if only the process had ended.
       DataDirectory second = open();
-      assertThat(second.cleanStop()).isFalse();
       assertThat(second.unsyncedBytesMayBeLost()).isTrue();
       assertThat(second.previousBootId()).isEmpty();
       assertThat(Files.readString(lastRun)).contains("clean=false").contains("boot=\n");

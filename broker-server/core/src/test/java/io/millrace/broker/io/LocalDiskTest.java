@@ -159,7 +159,7 @@ class LocalDiskTest {
         long large = open.lastIndex() + 1;
         open.append(List.of(new BatchEntry(large, 1 + round, records(9, 700_000, large, large))));
         assertThat(open.read(large).remaining()).isEqualTo(700_000);
-        FetchSlice slice = open.slice(0, open.logEndOffset(), Integer.MAX_VALUE);
+        FetchSlice slice = LogFixtures.slice(open, 0, open.logEndOffset(), Integer.MAX_VALUE);
         assertThat(slice.bytes()).isEqualTo((round + 1) * 1_000_000);
         slice.release();
       }

@@ -6,6 +6,7 @@ import com.alipay.sofa.jraft.core.NodeImpl;
 import com.alipay.sofa.jraft.entity.PeerId;
 import com.alipay.sofa.jraft.error.RaftException;
 import com.alipay.sofa.jraft.option.RaftMetaStorageOptions;
+import io.millrace.broker.raft.RaftMember;
 import io.millrace.broker.raft.storage.HardStateStore;
 import io.millrace.broker.raft.storage.SmallHardState;
 import io.millrace.simulation.platform.SimulatedDisk;
@@ -16,7 +17,7 @@ import org.junit.jupiter.api.Test;
 class HardStateMetaStorageTest {
 
   private static final Path RAFT = Path.of("/data/raft");
-  private static final PeerId X = PeerIds.of(2, 0);
+  private static final PeerId X = PeerIds.of(new RaftMember(2, 0));
 
   private final SimulatedDisk disk = new SimulatedDisk(1);
   private int errors;

@@ -8,6 +8,7 @@ import com.alipay.sofa.jraft.entity.RaftOutter.EntryMeta;
 import com.alipay.sofa.jraft.error.RemotingException;
 import com.alipay.sofa.jraft.rpc.InvokeCallback;
 import com.alipay.sofa.jraft.rpc.RpcRequests.AppendEntriesRequest;
+import io.millrace.broker.raft.RaftMember;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CopyOnWriteArrayList;
@@ -28,7 +29,7 @@ class PeerRpcClientTest {
 
   private void send(int brokerId, AppendEntriesRequest request, BiConsumer<Object, Throwable> end) {
     client.invokeAsync(
-        PeerIds.of(brokerId, 0).getEndpoint(),
+        PeerIds.of(new RaftMember(brokerId, 0)).getEndpoint(),
         request,
         null,
         new InvokeCallback() {

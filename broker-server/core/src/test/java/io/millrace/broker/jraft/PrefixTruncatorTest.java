@@ -66,6 +66,7 @@ class PrefixTruncatorTest {
   private SegmentLogStorage storage;
   private CheckpointStore checkpoints;
   private PrefixTruncator release;
+  private PrefixSnapshots raftLog;
   private FakeNode node;
   private int agains;
   private boolean undeletable;
@@ -105,7 +106,7 @@ class PrefixTruncatorTest {
       SnapshotMeta present = CheckpointSnapshotStorage.meta(applied, TERM, null);
       SnapshotWriter writer = new MetaWriter(present);
       SnapshotMeta[] started = {present};
-      release.save(
+      raftLog.save(
           writer,
           new SaveSnapshotClosure() {
             @Override
@@ -222,8 +223,8 @@ class PrefixTruncatorTest {
     checkpoints = CheckpointStore.open(disk, DIRECTORY);
     snapshots = new CheckpointSnapshotStorage(checkpoint);
     ReplicaFiles files = new ReplicaFiles("g", log, checkpoints, checkpoint, configurations);
+    configurations.load(log, checkpoint);
     storage = new SegmentLogStorage(files, () -> {}, this::failed);
-    storage.load();
     DiskSpace space =
         new DiskSpace(disk, Path.of("/data"), new DiskSpace.Limits(1 << 20, 1 << 19, 1 << 18));
     Checkpointer checkpointer =
@@ -235,8 +236,9 @@ class PrefixTruncatorTest {
             () -> 0,
             lane,
             this::failed);
-    release = new PrefixTruncator(files, storage, snapshots, checkpointer, lane);
+    release = new PrefixTruncator(files, checkpointer, lane);
     node = new FakeNode();
+    raftLog = new PrefixSnapshots(node, files, storage, snapshots, checkpointer);
     node.lastSnapshot = checkpoint == null ? 0 : checkpoint.getIndex();
     node.applied = log.lastIndex();
   }
@@ -261,7 +263,7 @@ class PrefixTruncatorTest {
 
   private void pass(long logStart) throws IOException {
     long lastToGo = logStart == 0 ? 0 : Long.MAX_VALUE;
-    release.advance(node, logStart, lastToGo, node.applied, delay, () -> agains++);
+    release.advance(raftLog, logStart, lastToGo, node.applied, delay, () -> agains++);
   }
 
   /** Repeats truncation while it makes progress, as RetentionManager does. */

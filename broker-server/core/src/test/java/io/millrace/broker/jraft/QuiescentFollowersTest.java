@@ -17,6 +17,7 @@ import com.alipay.sofa.jraft.rpc.RpcRequests.AppendEntriesResponse;
 import com.alipay.sofa.jraft.rpc.RpcResponseClosure;
 import com.alipay.sofa.jraft.storage.LogManager;
 import com.alipay.sofa.jraft.util.ThreadId;
+import io.millrace.broker.raft.RaftMember;
 import io.millrace.jraft.Fakes;
 import java.util.ArrayDeque;
 import java.util.ArrayList;
@@ -30,8 +31,8 @@ import org.junit.jupiter.api.Test;
 /** Runs JRaft's real replicator for a follower that has all 40 entries, with a manual clock. */
 class QuiescentFollowersTest {
 
-  private static final PeerId LEADER = PeerIds.of(1, 0);
-  private static final PeerId FOLLOWER = PeerIds.of(2, 0);
+  private static final PeerId LEADER = PeerIds.of(new RaftMember(1, 0));
+  private static final PeerId FOLLOWER = PeerIds.of(new RaftMember(2, 0));
   private static final int INTERVAL_MILLIS = 500;
   private static final AppendEntriesResponse SUCCESS =
       (AppendEntriesResponse) RaftTransportTest.success(1);

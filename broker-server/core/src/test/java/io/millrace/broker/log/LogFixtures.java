@@ -19,6 +19,13 @@ public final class LogFixtures {
 
   private LogFixtures() {}
 
+  /** Returns a slice that omits no records, and whose only limit is its size. */
+  public static FetchSlice slice(PartitionLog log, long offset, long endOffset, int maxBytes)
+      throws IOException {
+    var limits = new ReadLimits(Long.MAX_VALUE, maxBytes, maxBytes);
+    return log.slice(offset, endOffset, AbortedOffsets.NONE, limits);
+  }
+
   /** Returns the offset of the first record after an entry, or -1 if the entry is out of range. */
   public static long endOffsetAt(PartitionLog log, long index) throws IOException {
     if (index == log.firstIndex() - 1) {

@@ -83,7 +83,7 @@ class LogPrefixTest {
       assertThat(log.logEndOffset()).isEqualTo(10);
       assertThat(log.read(1)).isNull();
       assertThat(log.termAt(1)).isZero();
-      assertThat(log.slice(0, 10, 1 << 20).isEmpty()).isTrue();
+      assertThat(LogFixtures.slice(log, 0, 10, 1 << 20).isEmpty()).isTrue();
       assertThat(LogFixtures.endOffsetAt(log, second - 1)).isEqualTo(second - 1);
       assertThat(log.sizeBytes()).as("they still take space").isEqualTo(bytesBefore);
 
@@ -124,7 +124,7 @@ class LogPrefixTest {
   void unreleasedSliceSurvivesDeletion() throws IOException {
     try (PartitionLog log = open(0)) {
       records(log, 7);
-      FetchSlice slice = log.slice(0, 3, 1 << 20);
+      FetchSlice slice = LogFixtures.slice(log, 0, 3, 1 << 20);
       ByteBuffer before = TestBatches.bytesOf(slice);
       int filesBefore = files().size();
       log.prefix().drop(log.prefix().firstIndexAbove(6, 7));

@@ -189,7 +189,7 @@ final class ModelLog {
       expected.add(item);
       bytes += item.size();
     }
-    FetchSlice slice = log.slice(offset, end, maxBytes);
+    FetchSlice slice = LogFixtures.slice(log, offset, end, maxBytes);
     String what = "slice from " + offset + " to " + end + ", at most " + maxBytes + " bytes";
     assertThat(slice.isEmpty()).as(what).isEqualTo(expected.isEmpty());
     if (!expected.isEmpty()) {

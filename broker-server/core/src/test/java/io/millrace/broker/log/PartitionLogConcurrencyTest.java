@@ -176,7 +176,7 @@ class PartitionLogConcurrencyTest {
       return;
     }
     long offset = random.nextLong(end);
-    FetchSlice slice = log.slice(offset, end, 1 + random.nextInt(200_000));
+    FetchSlice slice = LogFixtures.slice(log, offset, end, 1 + random.nextInt(200_000));
     try {
       assertThat(slice.isEmpty()).as("slice from %d to %d", offset, end).isFalse();
       ByteBuffer bytes = TestBatches.bytesOf(slice);

@@ -130,7 +130,7 @@ class PartitionLogFailureTest {
     assertThat(log.lastIndex()).isEqualTo(3);
     assertThat(log.read(3)).isNotNull();
     assertThat(log.read(4)).isNull();
-    FetchSlice slice = log.slice(0, 3, 1 << 20);
+    FetchSlice slice = LogFixtures.slice(log, 0, 3, 1 << 20);
     assertThat(slice.nextOffset()).isEqualTo(3);
     slice.release();
   }
@@ -322,7 +322,7 @@ class PartitionLogFailureTest {
     assertThat(log.recoveryPoint().index()).isEqualTo(5);
     assertThat(log.read(10)).isNotNull();
     assertThat(log.termAt(10)).isEqualTo(1);
-    FetchSlice slice = log.slice(0, 10, 1 << 20);
+    FetchSlice slice = LogFixtures.slice(log, 0, 10, 1 << 20);
     assertThat(slice.nextOffset()).isEqualTo(10);
     slice.release();
     assertThat(LogFixtures.endOffsetAt(log, 7)).isEqualTo(7);
@@ -345,7 +345,7 @@ class PartitionLogFailureTest {
   void resetQuarantinesFiles() throws IOException {
     PartitionLog log = open(FsyncPolicy.ALWAYS, false);
     log.append(entries(1, 5));
-    FetchSlice lent = log.slice(0, 5, 1 << 20);
+    FetchSlice lent = LogFixtures.slice(log, 0, 5, 1 << 20);
     log.reset(100, 50);
     assertThat(log.firstIndex()).isEqualTo(100);
     assertThat(log.lastIndex()).isEqualTo(99);
@@ -378,11 +378,11 @@ class PartitionLogFailureTest {
   void closedLogReadsAsEmpty() throws IOException {
     PartitionLog log = open(FsyncPolicy.ALWAYS, false);
     log.append(entries(1, 5));
-    FetchSlice lent = log.slice(0, 5, 1 << 20);
+    FetchSlice lent = LogFixtures.slice(log, 0, 5, 1 << 20);
     log.close();
     log.close();
     assertThat(log.read(1)).isNull();
-    assertThat(log.slice(0, 5, 100).isEmpty()).isTrue();
+    assertThat(LogFixtures.slice(log, 0, 5, 100).isEmpty()).isTrue();
     log.sync();
     assertThatThrownBy(() -> log.append(entries(6, 1)))
         .isInstanceOf(IllegalStateException.class)

@@ -54,11 +54,13 @@ class PartitionLogReadTest {
         commits.add(new BatchEntry(2 + i, 1, control(50, i)));
       }
       log.append(commits);
-      assertThat(log.slice(1, log.logEndOffset(), 1 << 20).isEmpty()).as("no record yet").isTrue();
+      assertThat(LogFixtures.slice(log, 1, log.logEndOffset(), 1 << 20).isEmpty())
+          .as("no record yet")
+          .isTrue();
       log.append(List.of(new BatchEntry(2 + RUN, 1, records(2, 700, 1, 1))));
 
       long reads = mine.reads();
-      FetchSlice slice = log.slice(0, 3, 1 << 20);
+      FetchSlice slice = LogFixtures.slice(log, 0, 3, 1 << 20);
       assertThat(slice.regions()).hasSize(2);
       assertThat(slice.bytes()).isEqualTo(1200);
       assertThat(slice.nextOffset()).isEqualTo(3);
@@ -71,7 +73,7 @@ class PartitionLogReadTest {
           .as("reads of %d segments", log.segmentCount())
           .isLessThan(60);
 
-      FetchSlice second = log.slice(1, 3, 1);
+      FetchSlice second = LogFixtures.slice(log, 1, 3, 1);
       assertThat(second.baseOffset()).isEqualTo(1);
       assertThat(second.bytes()).isEqualTo(700);
       second.release();
@@ -92,7 +94,7 @@ class PartitionLogReadTest {
     long position = 0;
     int fetches = 0;
     while (position < log.logEndOffset()) {
-      FetchSlice slice = log.slice(position, log.logEndOffset(), 1 << 20);
+      FetchSlice slice = LogFixtures.slice(log, position, log.logEndOffset(), 1 << 20);
       assertThat(slice.regions().size()).isLessThanOrEqualTo(4);
       ByteBuffer bytes = TestBatches.bytesOf(slice);
       for (int at = 0; at < bytes.limit(); at += 100) {
@@ -196,9 +198,9 @@ class PartitionLogReadTest {
         log.append(List.of(new BatchEntry(index, 1, records(1, 4096, 1, 1))));
       }
       long reads = disk.reads();
-      log.logTimeAt(990);
+      log.prefix().logTimeAt(990);
       assertThat(disk.reads()).isEqualTo(reads);
-      log.logTimeAt(10);
+      log.prefix().logTimeAt(10);
       assertThat(disk.reads()).isGreaterThan(reads);
     }
   }

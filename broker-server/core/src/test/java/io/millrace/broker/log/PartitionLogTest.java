@@ -57,7 +57,7 @@ class PartitionLogTest {
           assertThat(log.termAt(entry.index())).isEqualTo(entry.term());
           boolean isControl = (entry.index() - 1) % 3 == 0;
           if (!isControl) {
-            FetchSlice slice = log.slice(offset + 1, log.logEndOffset(), 1);
+            FetchSlice slice = LogFixtures.slice(log, offset + 1, log.logEndOffset(), 1);
             assertThat(slice.baseOffset()).isEqualTo(offset);
             assertThat(slice.nextOffset()).isEqualTo(offset + 3);
 

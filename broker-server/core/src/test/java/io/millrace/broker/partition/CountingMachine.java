@@ -39,7 +39,7 @@ public final class CountingMachine implements ReplicaStateMachine {
   }
 
   @Override
-  public void applyBatchEnd(long lastIndex) {}
+  public void entriesApplied(long lastIndex) {}
 
   @Override
   public void logWritten(long lastIndex) {

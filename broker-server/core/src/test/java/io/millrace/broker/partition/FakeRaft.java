@@ -196,7 +196,7 @@ public final class FakeRaft implements RaftGroup {
 
   private void endRun() {
     if (!committed.isEmpty()) {
-      machine.applyBatchEnd(committed.size());
+      machine.entriesApplied(committed.size());
     }
   }
 

@@ -189,7 +189,7 @@ class LogStartOffsetTest {
   @Test
   void anIdleTopicIsEmptiedInLogTime() throws Exception {
     fixture.store(10);
-    RetentionPolicy retention = new RetentionPolicy(10_000, 0);
+    RetentionPolicy retention = new RetentionPolicy(10_000, 0, 0);
     fixture.clock.millis += 10_999;
     fixture.partition.maintenance().applyRetention(retention);
     assertThat(fixture.raft.inFlight()).isZero();
@@ -212,7 +212,7 @@ class LogStartOffsetTest {
   void retriesFailedRetention() throws Exception {
     fixture.store(10);
     fixture.clock.millis += 60_000;
-    RetentionPolicy retention = new RetentionPolicy(10_000, 0);
+    RetentionPolicy retention = new RetentionPolicy(10_000, 0, 0);
     fixture.partition.maintenance().applyRetention(retention);
     fixture.raft.failInFlight(1, false);
     fixture.raft.commitAll();
@@ -229,7 +229,7 @@ class LogStartOffsetTest {
     fixture.store(10);
     fixture.raft.stepDown(2, 0);
     fixture.clock.millis += 60_000;
-    fixture.partition.maintenance().applyRetention(new RetentionPolicy(10_000, 0));
+    fixture.partition.maintenance().applyRetention(new RetentionPolicy(10_000, 0, 0));
     assertThat(fixture.raft.inFlight()).isZero();
   }
 
@@ -238,14 +238,14 @@ class LogStartOffsetTest {
     fixture.clock.millis += 100_000;
     fixture.store(10);
     fixture.clock.millis += -90_000;
-    fixture.partition.maintenance().applyRetention(new RetentionPolicy(1000, 0));
+    fixture.partition.maintenance().applyRetention(new RetentionPolicy(1000, 0, 0));
     assertThat(fixture.raft.inFlight()).isZero();
   }
 
   @Test
   void clockJumpDoesNotExpireRecords() throws Exception {
     fixture.store(10);
-    RetentionPolicy retention = new RetentionPolicy(100_000, 0);
+    RetentionPolicy retention = new RetentionPolicy(100_000, 0, 0);
     fixture.clock.step(Duration.ofDays(365).toMillis());
     fixture.partition.maintenance().applyRetention(retention);
     assertThat(fixture.raft.inFlight()).isZero();
@@ -265,7 +265,7 @@ class LogStartOffsetTest {
     fixture.store(10);
     fixture.clock.millis += 60_000;
     fixture.raft.quorumContact = false;
-    fixture.partition.maintenance().applyRetention(new RetentionPolicy(10_000, 0));
+    fixture.partition.maintenance().applyRetention(new RetentionPolicy(10_000, 0, 0));
     assertThat(fixture.raft.inFlight()).isZero();
   }
 
@@ -277,7 +277,7 @@ class LogStartOffsetTest {
     List<SegmentStats> segments = fixture.log.prefix().segments();
     assertThat(segments).hasSizeGreaterThan(5);
     long limit = 6_000_000; // Its last fifth has room for a segment.
-    fixture.partition.maintenance().applyRetention(new RetentionPolicy(0, limit));
+    fixture.partition.maintenance().applyRetention(new RetentionPolicy(0, limit, 0));
     fixture.raft.commitAll();
 
     long start = fixture.partition.logStartOffset();
@@ -294,7 +294,7 @@ class LogStartOffsetTest {
     }
     assertThat(fixture.log.segmentCount()).isOne();
     fixture.partition.setMaxBytes(200_000);
-    RetentionPolicy retention = new RetentionPolicy(0, 100_000);
+    RetentionPolicy retention = new RetentionPolicy(0, 100_000, 0);
 
     fixture.partition.maintenance().applyRetention(retention);
     fixture.raft.commitAll();
@@ -311,7 +311,7 @@ class LogStartOffsetTest {
       fixture.store(1);
       fixture.clock.millis += 1000;
     }
-    RetentionPolicy retention = new RetentionPolicy(80_000, 0);
+    RetentionPolicy retention = new RetentionPolicy(80_000, 0, 0);
 
     fixture.partition.maintenance().applyRetention(retention);
     fixture.raft.commitAll();

@@ -101,7 +101,7 @@ class PartitionTest {
     fixture.store(4);
     Partition other = fixture.newPartition();
     other.restore(other.checkpoint(), 0, 1);
-    assertThatThrownBy(() -> other.applyBatchEnd(fixture.log.lastIndex()))
+    assertThatThrownBy(() -> other.entriesApplied(fixture.log.lastIndex()))
         .isInstanceOf(IllegalStateException.class)
         .hasMessageContaining("state machine is at offset 0")
         .hasMessageContaining("the log ends at 4");
@@ -116,7 +116,7 @@ class PartitionTest {
     fixture.store(4);
     Partition other = fixture.newPartition();
     other.restore(other.checkpoint(), 0, 2);
-    other.applyBatchEnd(fixture.log.lastIndex());
+    other.entriesApplied(fixture.log.lastIndex());
   }
 
   @Test
@@ -187,7 +187,7 @@ class PartitionTest {
         restored.apply(entry.index(), entry.term(), entry.batch().duplicate(), null);
       }
     }
-    restored.applyBatchEnd(fixture.log.lastIndex());
+    restored.entriesApplied(fixture.log.lastIndex());
     assertThat(replayed.checkpoint()).isEqualTo(fixture.partition.checkpoint());
     assertThat(restored.checkpoint()).isEqualTo(fixture.partition.checkpoint());
     assertThat(restored.highWatermark()).isEqualTo(24);

@@ -64,7 +64,7 @@ class RetentionPolicyProperties {
     Topic topic = new Topic(new Random(seed), count, perSegment);
     long now = topic.clock + later;
     long start =
-        new RetentionPolicy(millis, 0)
+        new RetentionPolicy(millis, 0, 0)
             .logStartOffset(topic.segments, 0, topic.end(), topic.logTime, now);
 
     assertThat(topic.records.subList(0, (int) start))
@@ -89,7 +89,7 @@ class RetentionPolicyProperties {
       @ForAll @IntRange(min = 100, max = 5000) int bytes) {
     Topic topic = new Topic(new Random(seed), count, perSegment);
     long start =
-        new RetentionPolicy(0, bytes)
+        new RetentionPolicy(0, bytes, 0)
             .logStartOffset(topic.segments, 0, topic.end(), topic.logTime, topic.clock);
     long left = topic.bytesFrom(start);
     long all = topic.bytesFrom(0);
@@ -111,7 +111,7 @@ class RetentionPolicyProperties {
     long end = Math.min(committed, topic.end());
     long logStartOffset = Math.min(from, end);
     long start =
-        new RetentionPolicy(1, 1)
+        new RetentionPolicy(1, 1, 0)
             .logStartOffset(
                 topic.segments, logStartOffset, end, topic.logTime, topic.clock + 1_000_000);
     assertThat(start).isBetween(logStartOffset, end);
@@ -125,9 +125,9 @@ class RetentionPolicyProperties {
   @Example
   void deletesNothingWithoutLimits() {
     Topic topic = new Topic(new Random(1), 50, 3);
-    assertThat(new RetentionPolicy(0, 0).isUnlimited()).isTrue();
+    assertThat(new RetentionPolicy(0, 0, 0).isUnlimited()).isTrue();
     assertThat(
-            new RetentionPolicy(0, 0)
+            new RetentionPolicy(0, 0, 0)
                 .logStartOffset(topic.segments, 0, topic.end(), topic.logTime, Long.MAX_VALUE / 2))
         .isZero();
   }
@@ -135,7 +135,7 @@ class RetentionPolicyProperties {
   @Example
   void anIdleTopicIsEmptiedWithItsActiveSegment() {
     Topic topic = new Topic(new Random(2), 50, 8);
-    RetentionPolicy retention = new RetentionPolicy(10_000, 0);
+    RetentionPolicy retention = new RetentionPolicy(10_000, 0, 0);
     long due = topic.logTime + 11_000;
     assertThat(retention.logStartOffset(topic.segments, 0, 50, topic.logTime, due - 1))
         .isLessThan(50);
@@ -150,7 +150,7 @@ class RetentionPolicyProperties {
             new SegmentStats(10, 20, 100, -1, false),
             new SegmentStats(20, 30, 100, 50_000, false),
             new SegmentStats(30, 40, 100, -1, true));
-    RetentionPolicy retention = new RetentionPolicy(10_000, 0);
+    RetentionPolicy retention = new RetentionPolicy(10_000, 0, 0);
     assertThat(retention.logStartOffset(segments, 0, 40, 60_000, 60_999)).isZero();
     assertThat(retention.logStartOffset(segments, 0, 40, 60_000, 61_000)).isEqualTo(30);
     assertThat(retention.logStartOffset(segments.subList(0, 1), 0, 40, 60_000, 61_000)).isZero();
@@ -160,6 +160,6 @@ class RetentionPolicyProperties {
   void sizeLimitNeverDeletesActiveSegment() {
     List<SegmentStats> segments =
         List.of(new SegmentStats(0, 10, 5000, 1, false), new SegmentStats(10, 20, 9000, -1, true));
-    assertThat(new RetentionPolicy(0, 1000).logStartOffset(segments, 0, 20, 1, 2)).isEqualTo(10);
+    assertThat(new RetentionPolicy(0, 1000, 0).logStartOffset(segments, 0, 20, 1, 2)).isEqualTo(10);
   }
 }

@@ -2,9 +2,8 @@ package io.millrace.broker.replica;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import com.alipay.sofa.jraft.entity.PeerId;
 import io.millrace.broker.cluster.ManualScheduler;
-import io.millrace.broker.jraft.PeerIds;
+import io.millrace.broker.raft.RaftMember;
 import java.util.ArrayList;
 import java.util.Collection;
 import java.util.List;
@@ -47,28 +46,28 @@ class QuorumRoundsTest {
     assertThat(second).isCompletedWithValue(4L);
   }
 
-  private static Collection<PeerId> voters(int... brokers) {
-    return IntStream.of(brokers).mapToObj(id -> PeerIds.of(id, 0)).toList();
+  private static Collection<RaftMember> voters(int... brokers) {
+    return IntStream.of(brokers).mapToObj(id -> new RaftMember(id, 0)).toList();
   }
 
   @Test
   void jointConfigurationNeedsBothMajorities() {
     var tally = new HeartbeatTally(List.of(voters(1, 2, 4), voters(1, 2, 3), voters()));
-    tally.add(PeerIds.of(1, 0), true);
-    tally.add(PeerIds.of(4, 0), true);
-    tally.add(PeerIds.of(2, 0), false);
+    tally.add(new RaftMember(1, 0), true);
+    tally.add(new RaftMember(4, 0), true);
+    tally.add(new RaftMember(2, 0), false);
     assertThat(tally.confirmed).isNotDone();
-    tally.add(PeerIds.of(3, 0), true);
+    tally.add(new RaftMember(3, 0), true);
     assertThat(tally.confirmed).isCompletedWithValue(true);
   }
 
   @Test
   void roundFailsAsSoonAsNoMajorityIsPossible() {
     var tally = new HeartbeatTally(List.of(voters(1, 2, 3, 4, 5)));
-    tally.add(PeerIds.of(2, 0), false);
-    tally.add(PeerIds.of(3, 0), false);
+    tally.add(new RaftMember(2, 0), false);
+    tally.add(new RaftMember(3, 0), false);
     assertThat(tally.confirmed).isNotDone();
-    tally.add(PeerIds.of(4, 0), false);
+    tally.add(new RaftMember(4, 0), false);
     assertThat(tally.confirmed).isCompletedWithValue(false);
   }
 }

@@ -180,7 +180,7 @@ final class QueueLog implements DedupWindow.Log {
   /** Returns the log time of a record, or the latest log time if that is unknown. */
   long timeOf(long offset) {
     try {
-      long time = partition.log().logTimeAt(offset);
+      long time = partition.log().prefix().logTimeAt(offset);
       return time < 0 ? partition.logTime() : time;
     } catch (IOException e) {
       throw failure(offset, e);

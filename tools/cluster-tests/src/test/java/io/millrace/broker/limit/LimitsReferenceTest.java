@@ -59,7 +59,8 @@ class LimitsReferenceTest {
   private static String rows() throws ReflectiveOperationException {
     StringBuilder rows = new StringBuilder();
     for (Limit limit : limits()) {
-      String subject = limit.subject();
+      var report = limit.reached("", 0, 0, 0).findFirst().orElseThrow();
+      String subject = report.getSubject();
       rows.append(
           "| %s%s | %s | %s | %s. |\n"
               .formatted(
@@ -67,7 +68,7 @@ class LimitsReferenceTest {
                   subject.substring(1),
                   format(limit.max(withHeap(512))),
                   format(limit.max(withHeap(4096))),
-                  limit.remedy()));
+                  report.getRemedy()));
     }
     return rows.toString().strip();
   }

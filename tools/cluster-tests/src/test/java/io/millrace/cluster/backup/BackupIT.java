@@ -277,9 +277,6 @@ class BackupIT {
     Files.delete(files.get(1));
     assertThat(backUp().get("copiedRecords").getAsLong()).as("fills the hole").isOne();
     assertThat(restoreAndDelete()).containsExactly("a", "b", "c");
-
-    Files.createFile(files.get(3).resolveSibling("000001-00000000.json"));
-    assertThat(failedRestore()).contains("older format");
   }
 
   @Test

@@ -106,7 +106,7 @@ class TourTest {
       }
 
       trace.heading("A read returns whole batches:");
-      FetchSlice slice = log.slice(10, log.logEndOffset(), 1);
+      FetchSlice slice = LogFixtures.slice(log, 10, log.logEndOffset(), 1);
       trace.step(
           "read from offset 10", "offsets %d to %d", slice.baseOffset(), slice.nextOffset() - 1);
       slice.release();

@@ -2,6 +2,7 @@ package io.millrace.cluster.groups;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import io.millrace.broker.BrokerInternals;
 import io.millrace.broker.common.EventLog;
 import io.millrace.client.MillraceClient;
 import io.millrace.client.admin.GroupAdmin;
@@ -147,7 +148,7 @@ class GroupExpiryIT {
   }
 
   private List<String> expiries() {
-    return cluster.broker(1).events().stream()
+    return BrokerInternals.events(cluster.broker(1)).stream()
         .map(EventLog.Event::message)
         .filter(message -> message.startsWith("Expired group"))
         .toList();

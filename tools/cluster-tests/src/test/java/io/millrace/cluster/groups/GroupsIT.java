@@ -2,6 +2,7 @@ package io.millrace.cluster.groups;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import io.millrace.broker.BrokerInternals;
 import io.millrace.broker.net.RawClient;
 import io.millrace.client.MillraceClient;
 import io.millrace.client.admin.GroupAdmin;
@@ -210,7 +211,7 @@ class GroupsIT {
   private long gauge(String name) {
     long sum = 0;
     for (int id : cluster.ids()) {
-      for (Gauge gauge : cluster.broker(id).gauges()) {
+      for (Gauge gauge : BrokerInternals.gauges(cluster.broker(id))) {
         sum += gauge.getName().equals(name) ? gauge.getUsed() : 0;
       }
     }
@@ -231,7 +232,7 @@ class GroupsIT {
       return false;
     }
     UUID topic = cluster.broker(from).metadata().state().topic(TOPIC).id();
-    if (!cluster.broker(from).moveLeader(topic, partition, to).get().isOk()) {
+    if (!BrokerInternals.moveLeader(cluster.broker(from), topic, partition, to).get().isOk()) {
       return false;
     }
     try {
@@ -250,7 +251,7 @@ class GroupsIT {
             .findFirst()
             .orElse(0);
     int to = from % 3 + 1;
-    if (from == 0 || !cluster.broker(from).moveMetadataLeader(to)) {
+    if (from == 0 || !BrokerInternals.moveMetadataLeader(cluster.broker(from), to)) {
       return false;
     }
     try {

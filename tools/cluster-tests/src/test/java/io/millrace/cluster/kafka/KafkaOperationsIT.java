@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
 
+import io.millrace.broker.BrokerInternals;
 import io.millrace.client.MillraceClient;
 import io.millrace.client.serialization.Serdes;
 import io.millrace.embedded.ClusterFixture;
@@ -176,7 +177,7 @@ class KafkaOperationsIT {
   void describesTheQuorumAndTheVersion() throws Exception {
     QuorumInfo quorum = admin.describeMetadataQuorum().quorumInfo().get();
 
-    assertThat(quorum.leaderId()).isEqualTo(cluster.broker(1).metadataLeader());
+    assertThat(quorum.leaderId()).isEqualTo(BrokerInternals.metadataLeader(cluster.broker(1)));
     assertThat(quorum.voters()).hasSize(3).allMatch(voter -> voter.logEndOffset() > 0);
     assertThat(quorum.nodes()).containsOnlyKeys(1, 2, 3);
     assertThat(quorum.nodes().get(2).endpoints().get(0).port())
@@ -227,7 +228,8 @@ class KafkaOperationsIT {
 
   @Test
   void anUnavailablePartitionStopsNeitherOtherGroupsNorTheRestOfItsOwn() throws Exception {
-    int coordinator = await().until(() -> cluster.broker(1).metadataLeader(), id -> id != 0);
+    int coordinator =
+        await().until(() -> BrokerInternals.metadataLeader(cluster.broker(1)), id -> id != 0);
     int victim = coordinator % 3 + 1;
     var up = new TopicPartition("scratch", 0);
     var down = new TopicPartition("scratch", 1);

@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatIllegalStateException;
 import static org.assertj.core.api.Assertions.assertThatNoException;
 
+import io.millrace.broker.BrokerInternals;
 import io.millrace.broker.cluster.message.MetadataCommand;
 import io.millrace.broker.cluster.message.MetadataResult;
 import io.millrace.broker.cluster.metadata.MetadataCommands;
@@ -11,7 +12,6 @@ import io.millrace.broker.cluster.metadata.state.MetadataResults;
 import io.millrace.broker.cluster.metadata.state.MetadataState;
 import io.millrace.broker.cluster.metadata.state.PartitionEntry;
 import io.millrace.broker.cluster.metadata.state.RaftGroupId;
-import io.millrace.broker.cluster.metadata.state.RaftMember;
 import io.millrace.broker.cluster.metadata.state.ReplicaEntry;
 import io.millrace.broker.cluster.metadata.state.TopicEntry;
 import io.millrace.broker.io.LocalDisk;
@@ -102,7 +102,7 @@ class MembershipIT {
               assertThat(entry.removed()).isEmpty();
               String group = new RaftGroupId(state(cluster).topic(topic).id(), p).raftGroupName();
               TreeSet<String> names = new TreeSet<>();
-              entry.voters().forEach(r -> names.add(RaftMember.of(r).toString()));
+              entry.voters().forEach(r -> names.add(r.member().toString()));
               for (int broker : at) {
                 ReplicaStatus status = status(cluster, broker, group);
                 assertThat(status).as("broker " + broker).isNotNull();
@@ -271,7 +271,7 @@ class MembershipIT {
     TreeSet<String> names = new TreeSet<>();
     group.replicas().stream()
         .filter(r -> r.role() == place)
-        .forEach(r -> names.add(RaftMember.of(r).toString()));
+        .forEach(r -> names.add(r.member().toString()));
     return names;
   }
 
@@ -416,7 +416,7 @@ class MembershipIT {
       cluster.start(3);
       Awaitility.await()
           .during(Duration.ofSeconds(2))
-          .until(() -> cluster.broker(3).metadataLeader() == 0);
+          .until(() -> BrokerInternals.metadataLeader(cluster.broker(3)) == 0);
       assertThat(cluster.broker(3).replicaStatus()).isEmpty();
       cluster.start(1);
       cluster.start(2);
@@ -459,7 +459,8 @@ class MembershipIT {
     cluster.kill(id);
     cluster.wipe(id);
     cluster.start(id);
-    cluster.await("the new metadata replica", () -> cluster.broker(id).metadataLeader() != 0);
+    cluster.await(
+        "the new metadata replica", () -> BrokerInternals.metadataLeader(cluster.broker(id)) != 0);
     awaitMetadata(cluster, List.of(1, 2, 3), learners);
   }
 
@@ -471,7 +472,7 @@ class MembershipIT {
         () -> {
           cluster.ids().stream()
               .filter(id -> id != leader && cluster.isRunning(id))
-              .forEach(id -> cluster.broker(id).moveMetadataLeader(leader));
+              .forEach(id -> BrokerInternals.moveMetadataLeader(cluster.broker(id), leader));
           return cluster.broker(leader).leadsMetadata();
         });
     long index = cluster.broker(leader).metadata().state().index();

@@ -5,6 +5,7 @@ import static io.millrace.cluster.membership.RecoveryIT.get;
 import static io.millrace.cluster.membership.RecoveryIT.of;
 import static org.assertj.core.api.Assertions.assertThat;
 
+import io.millrace.broker.BrokerInternals;
 import io.millrace.client.MillraceClient;
 import io.millrace.client.admin.Admin;
 import io.millrace.client.admin.TopicSpec;
@@ -80,7 +81,7 @@ class OldSurvivorIT {
       List.of(1, 2, 3).forEach(cluster::kill);
       try (MillraceClient client = connect(cluster, 4)) {
         Admin admin = client.admin();
-        Awaitility.await().until(() -> cluster.broker(4).metadataLeader() == 0);
+        Awaitility.await().until(() -> BrokerInternals.metadataLeader(cluster.broker(4)) == 0);
         int chosen = recover(admin, cluster, 4, "", 1, 2, 3);
         get(admin.createTopic(TopicSpec.of(TOPIC, 1, 1)));
         for (int id : List.of(4, 5)) {
@@ -117,7 +118,8 @@ class OldSurvivorIT {
         .pollInterval(Duration.ofMillis(200))
         .until(
             () -> {
-              cluster.broker(5 - to).moveLeader(topic, 0, to); // Rejected while the target lags.
+              BrokerInternals.moveLeader(
+                  cluster.broker(5 - to), topic, 0, to); // Rejected while the target lags.
               return cluster.broker(to).replicaStatus().stream()
                   .anyMatch(
                       r -> r.getTopic().equals(TOPIC) && r.getRole() == ReplicaRole.ROLE_LEADER);

@@ -3,6 +3,7 @@ package io.millrace.cluster.membership;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
+import io.millrace.broker.BrokerInternals;
 import io.millrace.broker.cluster.metadata.state.PartitionEntry;
 import io.millrace.client.ClientConfig;
 import io.millrace.client.MillraceClient;
@@ -106,7 +107,7 @@ class RecoveryIT {
       cluster.kill(3);
       try (MillraceClient client = connect(cluster, 1)) {
         Admin admin = client.admin();
-        Awaitility.await().until(() -> cluster.broker(1).metadataLeader() == 0);
+        Awaitility.await().until(() -> BrokerInternals.metadataLeader(cluster.broker(1)) == 0);
         recoverMetadata(cluster, admin);
         recoverPartition(cluster, admin);
       }
@@ -143,11 +144,12 @@ class RecoveryIT {
       List.of(1, 2, 3).forEach(cluster::kill);
       try (MillraceClient client = connect(cluster, 4)) {
         Admin admin = client.admin();
-        Awaitility.await().until(() -> cluster.broker(4).metadataLeader() == 0);
+        Awaitility.await().until(() -> BrokerInternals.metadataLeader(cluster.broker(4)) == 0);
         int chosen = get(ClusterOperations.of(admin).recoverGroup(4, of("", ""))).getChosen();
         get(ClusterOperations.of(admin).recoverGroup(chosen, of("", cluster.clusterId(), 1, 2, 3)));
         int other = 4 + 5 - chosen;
-        Awaitility.await().until(() -> cluster.broker(other).metadataLeader() == chosen);
+        Awaitility.await()
+            .until(() -> BrokerInternals.metadataLeader(cluster.broker(other)) == chosen);
         get(admin.createTopic(TopicSpec.of("orders", 1, 1)));
         Awaitility.await()
             .until(() -> cluster.broker(other).metadata().state().topic("orders") != null);
@@ -211,7 +213,7 @@ class RecoveryIT {
       cluster.kill(3);
       try (MillraceClient client = connect(cluster, 1)) {
         Admin admin = client.admin();
-        Awaitility.await().until(() -> cluster.broker(1).metadataLeader() == 0);
+        Awaitility.await().until(() -> BrokerInternals.metadataLeader(cluster.broker(1)) == 0);
         recoverMetadata(cluster, admin);
         Path second = segments(cluster, 1, "orders").get(1);
         flip(second, 30_000);

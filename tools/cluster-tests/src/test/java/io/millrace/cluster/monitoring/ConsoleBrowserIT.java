@@ -5,6 +5,7 @@ import static java.nio.charset.StandardCharsets.UTF_8;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
+import io.millrace.broker.BrokerInternals;
 import io.millrace.broker.common.EventLog;
 import io.millrace.client.admin.Acl;
 import io.millrace.client.admin.ProcessedRange;
@@ -394,7 +395,7 @@ class ConsoleBrowserIT {
       browser.screenshot("reset-denied");
       browser.open(url + "#events");
       browser.awaitText(".empty", "ann");
-      assertThat(secure.broker(1).events())
+      assertThat(BrokerInternals.events(secure.broker(1)))
           .noneMatch(event -> event.kind() == EventLog.Kind.CONSOLE);
 
       browser.open(url + "#topic?name=orders");

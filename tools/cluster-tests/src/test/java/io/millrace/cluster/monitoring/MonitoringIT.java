@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
 import io.micrometer.core.instrument.simple.SimpleMeterRegistry;
+import io.millrace.broker.BrokerInternals;
 import io.millrace.broker.common.EventLog;
 import io.millrace.client.admin.QueueSpec;
 import io.millrace.client.admin.TopicChange;
@@ -64,7 +65,9 @@ class MonitoringIT extends MonitoringTestBase {
   }
 
   private List<String> events(int broker) {
-    return cluster.broker(broker).events().stream().map(EventLog.Event::message).toList();
+    return BrokerInternals.events(cluster.broker(broker)).stream()
+        .map(EventLog.Event::message)
+        .toList();
   }
 
   private void awaitEvent(String regex) {

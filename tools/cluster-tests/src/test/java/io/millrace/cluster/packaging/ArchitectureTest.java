@@ -30,14 +30,18 @@ class ArchitectureTest {
   /** The broker's layers, from top to bottom. */
   private static final List<String> LAYERS =
       Stream.of(
-              ("net admin api monitor growth replica.. cluster.controller group cluster cluster.metadata.."
+              ("net admin api monitor growth jraft replica.. cluster.controller group cluster cluster.metadata.."
                       + " fetch partition.. raft.. peer time credentials datadir log.. io limit config common")
                   .split(" "))
           .map(name -> "io.millrace.broker." + name)
           .toList();
 
-  /** Main classes, without generated ones. */
-  static final JavaClasses MAIN =
+  /** The classes of the broker and its modules, except the module that repackages JRaft. */
+  private static final String BROKER_CLASSES =
+      "io.millrace.(broker|auth|queue|transaction|backup|journal|kafka|http)\\..*";
+
+  /** Main classes, without generated ones. Importing them takes seconds, so all rules are here. */
+  private static final JavaClasses MAIN =
       new ClassFileImporter()
           .withImportOption(
               file ->
@@ -96,21 +100,79 @@ class ArchitectureTest {
   }
 
   @Test
-  void onlyReplicationUsesJRaft() {
+  void onlyTheAdapterUsesJRaft() {
     noClasses()
         .that()
-        .resideInAnyPackage(
-            "io.millrace.broker.*..",
-            "io.millrace.auth",
-            "io.millrace.queue..",
-            "io.millrace.transaction",
-            "io.millrace.journal",
-            "io.millrace.backup")
+        .haveNameMatching(BROKER_CLASSES)
         .and()
-        .resideOutsideOfPackages("..broker.raft..", "..broker.replica..", "..broker.admin")
+        .resideOutsideOfPackage("io.millrace.broker.jraft")
         .should()
         .dependOnClassesThat()
-        .resideInAPackage("com.alipay..")
+        .resideInAnyPackage("com.alipay..", "io.millrace.jraft")
+        .check(MAIN);
+  }
+
+  /** One class creates the adapter, and the others only pass it frames or read its counter. */
+  @Test
+  void brokerReachesRaftThroughItsOwnInterfaces() {
+    noClasses()
+        .that()
+        .resideOutsideOfPackage("io.millrace.broker.jraft")
+        .and()
+        .haveNameNotMatching(".*\\.(RaftLayer|ApiLayer|PeerApis|MonitorLayer)(\\$.*)?")
+        .should()
+        .dependOnClassesThat()
+        .resideInAPackage("io.millrace.broker.jraft")
+        .check(MAIN);
+  }
+
+  @Test
+  void onlyThreePrivateFieldsOfJRaftAreOpened() {
+    Stream<String> openers =
+        MAIN.stream()
+            .filter(type -> type.getName().matches(BROKER_CLASSES + "|io.millrace.(jraft|pools).*"))
+            .flatMap(ArchitectureTest::fieldLookups);
+    Stream<String> insideJRaft =
+        new ClassFileImporter()
+            .importPackages("com.alipay.sofa.jraft.core").stream()
+                .flatMap(ArchitectureTest::fieldLookups);
+
+    assertThat(Stream.concat(openers, insideJRaft))
+        .containsExactlyInAnyOrder("LogEventGuard", "NodeHooks", "SuspendedHeartbeats");
+  }
+
+  @Test
+  void otherModulesLeaveTheInternalsOfJRaftAlone() {
+    Pattern internal =
+        Pattern.compile(
+            String.join(
+                "|",
+                ".*jraft.(core.(Replicator|BallotBox|FSMCaller)|storage.(LogManager|impl)).*",
+                ".*jraft.(NodeManager|closure|util.ThreadId).*",
+                ".*jraft.*\\.(getRpcService|getRaftOptions|resetElectionTimeoutMs|getReplicator)\\(.*",
+                ".*jraft.*(RequestVote|TimeoutNow)Request.newBuilder.*"));
+    noClasses()
+        .that()
+        .haveNameMatching(BROKER_CLASSES)
+        .should()
+        .accessTargetWhere(
+            DescribedPredicate.describe(
+                "it is internal to JRaft",
+                access ->
+                    internal
+                        .matcher(access.getTargetOwner().getName() + "." + access.getName() + "(")
+                        .matches()))
+        .check(MAIN);
+  }
+
+  @Test
+  void electionPolicyDependsOnNothing() {
+    noClasses()
+        .that()
+        .resideInAPackage("..raft.election")
+        .should()
+        .dependOnClassesThat()
+        .resideOutsideOfPackages("..raft.election", "java..", "org.slf4j")
         .check(MAIN);
   }
 
@@ -150,7 +212,7 @@ class ArchitectureTest {
     noClasses()
         .that()
         .haveNameMatching(
-            "io.millrace.(broker|jraft|auth|queue|transaction|backup|journal|kafka|http)\\..*")
+            "io.millrace.(broker|jraft|pools|auth|queue|transaction|backup|journal|kafka|http)\\..*")
         .and()
         .haveNameNotMatching(".*\\.(ClusterClock|SystemPlatform)")
         .should()
@@ -248,5 +310,12 @@ class ArchitectureTest {
         .dependOnClassesThat()
         .resideInAnyPackage(to)
         .check(MAIN);
+  }
+
+  private static Stream<String> fieldLookups(JavaClass type) {
+    return type.getMethodCallsFromSelf().stream()
+        .filter(
+            call -> call.getName().matches("getDeclared(Field|Method)s?|find(VarHandle|[GS]etter)"))
+        .map(call -> type.getSimpleName());
   }
 }

@@ -37,6 +37,7 @@ import io.millrace.protocol.message.RequestContext;
 import io.millrace.queue.QueueApis;
 import io.millrace.queue.QueueExtension;
 import io.millrace.queue.engine.Received;
+import io.millrace.queue.state.Queues;
 import java.io.IOException;
 import java.lang.ref.WeakReference;
 import java.net.HttpURLConnection;
@@ -184,7 +185,8 @@ class QueueBrokerIT {
           .until(
               () -> {
                 cluster.moveLeader(name, 0, leader);
-                var result = cluster.broker(leader).moveLeader(topicId, 0, follower).join();
+                var result =
+                    BrokerInternals.moveLeader(cluster.broker(leader), topicId, 0, follower).join();
                 return result.toInfo().getText().contains("building its indexes");
               });
     } finally {
@@ -201,8 +203,7 @@ class QueueBrokerIT {
     var definition =
         await()
             .until(
-                () -> QueueApis.definitions(services.metadata().state()).get(name),
-                Objects::nonNull);
+                () -> Queues.of(services.metadata().state()).byName().get(name), Objects::nonNull);
     var request =
         QueueSettleRequest.newBuilder()
             .setContext(RequestContext.newBuilder().setMetadataIndex(Long.MAX_VALUE))
@@ -242,7 +243,7 @@ class QueueBrokerIT {
             .setLease(++lastLease)
             .setMaxRecords(10)
             .build();
-    var definition = QueueApis.definitions(leader.metadata().state()).get(queue);
+    var definition = Queues.of(leader.metadata().state()).byName().get(queue);
     var sources = List.of(new QueueApis.Source(definition, request));
     QueueApis apis = leader.extension(QueueExtension.class).apis();
     return await()

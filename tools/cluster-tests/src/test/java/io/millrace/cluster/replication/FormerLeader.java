@@ -56,7 +56,8 @@ public final class FormerLeader implements AutoCloseable {
         .until(
             () -> {
               topics.forEach(topic -> cluster.moveLeader(topic, 0, ID));
-              List.of(2, 3).forEach(id -> cluster.broker(id).moveMetadataLeader(ID));
+              List.of(2, 3)
+                  .forEach(id -> BrokerInternals.moveMetadataLeader(cluster.broker(id), ID));
               return believesItLeads();
             });
   }

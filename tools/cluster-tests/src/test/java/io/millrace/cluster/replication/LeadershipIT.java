@@ -5,6 +5,7 @@ import static org.awaitility.Awaitility.await;
 
 import com.google.protobuf.ByteString;
 import com.google.protobuf.TextFormat;
+import io.millrace.broker.BrokerInternals;
 import io.millrace.broker.common.Uuids;
 import io.millrace.client.MillraceClient;
 import io.millrace.client.admin.TopicSpec;
@@ -140,7 +141,7 @@ class LeadershipIT {
   private void moveLeaderToBroker1() {
     for (int id : List.of(2, 3)) {
       if (leads(id)) {
-        cluster.broker(id).moveLeader(Uuids.orNull(topicId()), 0, 1).join();
+        BrokerInternals.moveLeader(cluster.broker(id), Uuids.orNull(topicId()), 0, 1).join();
       }
     }
   }

@@ -13,8 +13,11 @@ import io.millrace.broker.replica.Replica;
 import io.millrace.embedded.ClusterFixture;
 import io.millrace.jraft.NodeHooks;
 import java.nio.ByteBuffer;
+import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.locks.Lock;
 import org.assertj.core.util.introspection.FieldSupport;
 import org.junit.jupiter.api.Test;
 
@@ -27,11 +30,21 @@ class NodeHooksIT {
       int leaderId = cluster.coordinator();
       Replica leader = replicaOn(cluster, leaderId);
       Replica follower = replicaOn(cluster, leaderId % 3 + 1);
-      NodeImpl node = FieldSupport.extraction().fieldValue("node", NodeImpl.class, leader);
+      NodeImpl node = FieldSupport.extraction().fieldValue("node.impl", NodeImpl.class, leader);
       ReplicatorGroup replicators =
           FieldSupport.extraction().fieldValue("replicatorGroup", ReplicatorGroup.class, node);
-      PeerId peer = follower.spec().self();
+      PeerId peer = PeerId.parsePeer(follower.spec().self().toString());
       long term = leader.term();
+
+      // Event loops check the quorum, and the node lock is held during an fsync of the hard state.
+      Lock nodeLock = FieldSupport.extraction().fieldValue("writeLock", Lock.class, node);
+      nodeLock.lock();
+      try {
+        assertThat(CompletableFuture.supplyAsync(leader::hasQuorumContact))
+            .succeedsWithin(Duration.ofSeconds(10));
+      } finally {
+        nodeLock.unlock();
+      }
 
       long lastIndex = NodeHooks.lastLogId(node).getIndex();
       assertThat(NodeHooks.termAt(node, lastIndex)).isEqualTo(term);

@@ -2,6 +2,7 @@ package io.millrace.cluster.replication;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import io.millrace.broker.BrokerInternals;
 import io.millrace.broker.common.TestExecutors;
 import io.millrace.broker.io.LocalDisk;
 import io.millrace.broker.raft.storage.HardStateStore;
@@ -329,9 +330,9 @@ class ReplicaSafetyIT {
     cluster.stop(1);
 
     // One intact and one wiped broker are not a majority in any group.
-    assertThat(cluster.broker(3).knowsPeer(2)).isFalse();
+    assertThat(BrokerInternals.knowsPeer(cluster.broker(3), 2)).isFalse();
     cluster.await("step-down of broker 3", () -> !cluster.broker(3).leadsMetadata());
-    assertThat(cluster.broker(2).metadataLeader()).isZero();
+    assertThat(BrokerInternals.metadataLeader(cluster.broker(2))).isZero();
 
     cluster.start(1);
     awaitLeader();

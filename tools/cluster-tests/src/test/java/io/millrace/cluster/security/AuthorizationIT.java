@@ -8,6 +8,7 @@ import static org.awaitility.Awaitility.await;
 
 import com.google.protobuf.TextFormat;
 import io.millrace.auth.Users;
+import io.millrace.broker.BrokerInternals;
 import io.millrace.broker.common.Uuids;
 import io.millrace.common.Compression;
 import io.millrace.common.ErrorCode;
@@ -336,7 +337,7 @@ class AuthorizationIT {
   }
 
   private static String events() {
-    return cluster.broker(1).events().toString();
+    return BrokerInternals.events(cluster.broker(1)).toString();
   }
 
   private static List<ErrorCode> produce(RawSession session, String... topics) throws IOException {

@@ -11,6 +11,7 @@ import static org.awaitility.Awaitility.await;
 
 import com.google.protobuf.ByteString;
 import com.google.protobuf.TextFormat;
+import io.millrace.broker.BrokerInternals;
 import io.millrace.broker.config.HostPort;
 import io.millrace.broker.net.RawClient;
 import io.millrace.client.admin.Acl;
@@ -119,7 +120,7 @@ class HostileUsersIT {
   }
 
   private long requestBytes() {
-    return secure.broker(1).gauges().stream()
+    return BrokerInternals.gauges(secure.broker(1)).stream()
         .filter(
             gauge -> gauge.getName().equals("millrace.budget.used.bytes,budget=network_request"))
         .findFirst()

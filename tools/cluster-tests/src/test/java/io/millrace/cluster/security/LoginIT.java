@@ -9,6 +9,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
 
 import io.millrace.auth.AdminFile;
+import io.millrace.broker.BrokerInternals;
 import io.millrace.broker.config.ConfigException;
 import io.millrace.broker.config.HostPort;
 import io.millrace.broker.datadir.DataLayout;
@@ -129,7 +130,7 @@ class LoginIT {
     assertThat(login(1, "victim", "guess")).isEqualTo(UNAUTHENTICATED);
     assertThat(login(1, "victim", PASSWORD)).isEqualTo(UNAUTHENTICATED);
     assertThat(login(1, "admin", PASSWORD)).isEqualTo(NONE);
-    assertThat(cluster.broker(1).events().toString())
+    assertThat(BrokerInternals.events(cluster.broker(1)).toString())
         .contains("Login as victim from 127.0.0.1 failed: too many");
   }
 

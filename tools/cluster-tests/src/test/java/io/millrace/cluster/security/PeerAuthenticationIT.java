@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
 import io.millrace.auth.CertificateAuthority;
+import io.millrace.broker.BrokerInternals;
 import io.millrace.broker.config.TlsFiles;
 import io.millrace.broker.credentials.ClusterSecret;
 import io.millrace.broker.credentials.ClusterSecretFile;
@@ -96,7 +97,9 @@ class PeerAuthenticationIT {
   private void awaitConnected(int broker, int other) {
     cluster.await(
         broker + " knows " + other,
-        () -> cluster.broker(broker).knowsPeer(other) && cluster.broker(other).knowsPeer(broker));
+        () ->
+            BrokerInternals.knowsPeer(cluster.broker(broker), other)
+                && BrokerInternals.knowsPeer(cluster.broker(other), broker));
   }
 
   /** A single broker has no peers, so any parsed message would be unauthenticated. */
@@ -148,11 +151,11 @@ class PeerAuthenticationIT {
     cluster.start(3);
 
     await().until(() -> gauge(1, "millrace.connections.closed,reason=UNAUTHENTICATED") > 3);
-    assertThat(cluster.broker(1).knowsPeer(3)).isFalse();
-    assertThat(cluster.broker(2).knowsPeer(3)).isFalse();
-    assertThat(cluster.broker(3).knowsPeer(1)).isFalse();
-    assertThat(cluster.broker(3).knowsPeer(2)).isFalse();
-    assertThat(cluster.broker(3).metadataLeader()).isZero();
+    assertThat(BrokerInternals.knowsPeer(cluster.broker(1), 3)).isFalse();
+    assertThat(BrokerInternals.knowsPeer(cluster.broker(2), 3)).isFalse();
+    assertThat(BrokerInternals.knowsPeer(cluster.broker(3), 1)).isFalse();
+    assertThat(BrokerInternals.knowsPeer(cluster.broker(3), 2)).isFalse();
+    assertThat(BrokerInternals.metadataLeader(cluster.broker(3))).isZero();
     produce("orders", 50);
 
     cluster.stop(3);
@@ -212,8 +215,8 @@ class PeerAuthenticationIT {
     await()
         .ignoreExceptions() // The new address takes a moment to propagate.
         .until(() -> gauge(1, "millrace.connections.closed,reason=TLS") > 3);
-    assertThat(cluster.broker(1).knowsPeer(3)).isFalse();
-    assertThat(cluster.broker(3).knowsPeer(1)).isFalse();
+    assertThat(BrokerInternals.knowsPeer(cluster.broker(1), 3)).isFalse();
+    assertThat(BrokerInternals.knowsPeer(cluster.broker(3), 1)).isFalse();
     produce("orders", 100);
   }
 }

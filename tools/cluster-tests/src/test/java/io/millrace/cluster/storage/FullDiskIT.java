@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.millrace.broker.Broker;
+import io.millrace.broker.BrokerInternals;
 import io.millrace.broker.common.Status;
 import io.millrace.broker.io.DiskSpace;
 import io.millrace.client.ClientConfig;
@@ -231,7 +232,8 @@ class FullDiskIT {
 
   private Status moveLeader(int to) {
     Broker leader = cluster.broker(cluster.leaderOf(TOPIC, 0));
-    return leader.moveLeader(leader.metadata().state().topic(TOPIC).id(), 0, to).join();
+    return BrokerInternals.moveLeader(leader, leader.metadata().state().topic(TOPIC).id(), 0, to)
+        .join();
   }
 
   /**

@@ -2,6 +2,7 @@ package io.millrace.cluster.storage;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import io.millrace.broker.BrokerInternals;
 import io.millrace.client.MillraceClient;
 import io.millrace.client.admin.FsyncPolicy;
 import io.millrace.client.admin.TopicSpec;
@@ -92,7 +93,7 @@ class HungDiskIT extends DiskFaultTestBase {
   }
 
   private long unwrittenBytes(int broker) {
-    return cluster.broker(broker).gauges().stream()
+    return BrokerInternals.gauges(cluster.broker(broker)).stream()
         .filter(gauge -> gauge.getName().equals("millrace.budget.used.bytes,budget=append"))
         .mapToLong(Gauge::getUsed)
         .sum();

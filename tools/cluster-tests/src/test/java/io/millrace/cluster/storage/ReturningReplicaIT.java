@@ -2,6 +2,7 @@ package io.millrace.cluster.storage;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import io.millrace.broker.BrokerInternals;
 import io.millrace.client.MillraceClient;
 import io.millrace.client.admin.FsyncPolicy;
 import io.millrace.cluster.replication.SteadyLoad;
@@ -83,7 +84,7 @@ class ReturningReplicaIT extends DiskFaultTestBase {
     cluster.startAtNewAddress(3);
     Awaitility.await()
         .during(Duration.ofSeconds(1))
-        .until(() -> cluster.broker(3).metadataLeader() == 0);
+        .until(() -> BrokerInternals.metadataLeader(cluster.broker(3)) == 0);
     assertThat(cluster.broker(3).replicaStatus()).isEmpty();
     cluster.start(1);
     cluster.start(2);

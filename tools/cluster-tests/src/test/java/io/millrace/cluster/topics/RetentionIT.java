@@ -3,6 +3,7 @@ package io.millrace.cluster.topics;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
+import io.millrace.broker.BrokerInternals;
 import io.millrace.client.MillraceClient;
 import io.millrace.client.admin.OffsetSpec;
 import io.millrace.client.admin.TopicSpec;
@@ -242,7 +243,8 @@ class RetentionIT {
     delete(60);
     awaitEmpty(leader);
     cluster.start(away);
-    cluster.await("its leader to reach it", () -> cluster.broker(leader).knowsPeer(away));
+    cluster.await(
+        "its leader to reach it", () -> BrokerInternals.knowsPeer(cluster.broker(leader), away));
     for (int i = 0; i < 30; i++) {
       assertThat(produce(1, 100).offset()).isEqualTo(60 + i);
     }

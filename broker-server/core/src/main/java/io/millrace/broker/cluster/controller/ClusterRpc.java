@@ -15,30 +15,18 @@ import io.millrace.protocol.message.PeerChannel;
 import io.millrace.protocol.message.TransferLeaderRequest;
 import io.netty.buffer.ByteBuf;
 import java.util.concurrent.CompletableFuture;
-import java.util.function.Function;
 import org.jspecify.annotations.Nullable;
 
-/** The broker-to-broker requests used for cluster management. Thread-safe and non-blocking. */
-public final class ClusterRpc
+/**
+ * The broker-to-broker requests used for cluster management. Thread-safe and non-blocking.
+ *
+ * @param localMover transfers a leadership held by this broker
+ */
+public record ClusterRpc(PeerNetwork network, LeaderMover localMover)
     implements LeaderCaller.Transport, LeaderAnnouncer.Sender, LeaderMover {
 
   private static final long ANNOUNCEMENT_TIMEOUT_MILLIS = 2000;
   private static final long TRANSFER_TIMEOUT_MILLIS = 5000;
-
-  private final PeerNetwork network;
-  private final Function<LeaderBalancePlanner.Move, CompletableFuture<Status>> localMove;
-
-  /**
-   * Creates a client.
-   *
-   * @param localMove transfers a leadership held by this broker
-   */
-  public ClusterRpc(
-      PeerNetwork network,
-      Function<LeaderBalancePlanner.Move, CompletableFuture<Status>> localMove) {
-    this.network = network;
-    this.localMove = localMove;
-  }
 
   @Override
   public void send(int brokerId, LeaderAnnouncement announcement) {
@@ -52,7 +40,7 @@ public final class ClusterRpc
   @Override
   public CompletableFuture<Status> move(LeaderBalancePlanner.Move move) {
     if (move.from() == network.identity().brokerId()) {
-      return localMove.apply(move);
+      return localMover.move(move);
     }
     TransferLeaderRequest header =
         TransferLeaderRequest.newBuilder()

@@ -24,7 +24,11 @@ import org.slf4j.LoggerFactory;
  * <p>The driver is stateless, so a new leader continues where the old one stopped. {@link #pass}
  * runs on one thread and may block.
  */
-public final class DecommissionDriver {
+public record DecommissionDriver(
+    MetadataRaftGroup metadataGroup,
+    MetadataService metadata,
+    LeaderDirectory leaders,
+    IntPredicate up) {
 
   /**
    * Maximum number of concurrent reassignments. Stalled ones do not count, so they cannot block the
@@ -37,22 +41,6 @@ public final class DecommissionDriver {
   private static final long COMMAND_MILLIS = 5000;
 
   private static final Logger LOG = LoggerFactory.getLogger(DecommissionDriver.class);
-
-  private final MetadataRaftGroup metadataGroup;
-  private final MetadataService metadata;
-  private final LeaderDirectory leaders;
-  private final IntPredicate up;
-
-  public DecommissionDriver(
-      MetadataRaftGroup metadataGroup,
-      MetadataService metadata,
-      LeaderDirectory leaders,
-      IntPredicate up) {
-    this.metadataGroup = metadataGroup;
-    this.metadata = metadata;
-    this.leaders = leaders;
-    this.up = up;
-  }
 
   /** Submits the next reassignments, and returns the delay until the next pass in milliseconds. */
   public long pass() throws InterruptedException {

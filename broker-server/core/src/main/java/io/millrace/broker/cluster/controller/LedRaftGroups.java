@@ -1,8 +1,8 @@
 package io.millrace.broker.cluster.controller;
 
 import io.millrace.broker.cluster.metadata.state.RaftGroupId;
-import io.millrace.broker.cluster.metadata.state.RaftMember;
 import io.millrace.broker.common.Status;
+import io.millrace.broker.raft.RaftMember;
 import java.util.Collection;
 import java.util.List;
 import java.util.Map;

@@ -1,9 +1,9 @@
 package io.millrace.broker.cluster.controller;
 
 import io.millrace.broker.cluster.metadata.state.PartitionEntry;
-import io.millrace.broker.cluster.metadata.state.RaftMember;
 import io.millrace.broker.cluster.metadata.state.ReplicaEntry;
 import io.millrace.broker.cluster.metadata.state.ReplicaEntry.Role;
+import io.millrace.broker.raft.RaftMember;
 import java.util.ArrayList;
 import java.util.Comparator;
 import java.util.List;
@@ -87,7 +87,7 @@ final class MembershipPlan {
       boolean unregistered = replica.incarnation().equals(ReplicaEntry.NO_DIRECTORY);
       // Skip a demoted initial voter that never registered.
       if (replica.role() == role && !(unregistered && role == Role.LEARNER)) {
-        names.add(RaftMember.of(replica));
+        names.add(replica.member());
       }
     }
     return names;
@@ -146,8 +146,8 @@ final class MembershipPlan {
     }
     List<ReplicaEntry> left =
         target.leaving().stream()
-            .filter(r -> !view.voters().contains(RaftMember.of(r)))
-            .filter(r -> !view.learners().contains(RaftMember.of(r)))
+            .filter(r -> !view.voters().contains(r.member()))
+            .filter(r -> !view.learners().contains(r.member()))
             .toList();
     if (!left.isEmpty() || (target.isReassigning() && view.voters().equals(targetVoters))) {
       return new Report(left);
@@ -191,7 +191,7 @@ final class MembershipPlan {
     List<RaftMember> missing = new ArrayList<>();
     List<RaftMember> ready = new ArrayList<>();
     for (ReplicaEntry replica : view.target().voters()) {
-      RaftMember name = RaftMember.of(replica);
+      RaftMember name = replica.member();
       if (!voters.contains(name)) {
         (view.running().contains(name) ? ready : missing).add(name);
       }
@@ -251,7 +251,7 @@ final class MembershipPlan {
   /** Returns the brokers that could take over, preferred leader first. */
   private static List<Integer> successors(LeaderView view, List<RaftMember> remaining) {
     return view.target().voters().stream()
-        .map(RaftMember::of)
+        .map(ReplicaEntry::member)
         .filter(name -> remaining.contains(name) && !name.equals(view.self()))
         .filter(name -> view.running().contains(name) && view.current().contains(name))
         .map(RaftMember::broker)

@@ -1,5 +1,6 @@
 package io.millrace.broker.cluster.controller;
 
+import io.millrace.broker.cluster.Placement;
 import io.millrace.broker.cluster.metadata.state.BrokerEntry;
 import io.millrace.broker.cluster.metadata.state.MetadataState;
 import io.millrace.broker.cluster.metadata.state.PartitionEntry;
@@ -8,8 +9,8 @@ import io.millrace.broker.cluster.metadata.state.TopicEntry;
 import io.millrace.protocol.topic.Racks;
 import java.util.ArrayList;
 import java.util.Collection;
+import java.util.Collections;
 import java.util.Comparator;
-import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
@@ -33,21 +34,19 @@ public final class ReassignmentPlanner {
   private final IntPredicate up;
   private final Racks racks;
   private final TreeSet<Integer> destinations = new TreeSet<>();
-  private final Map<Integer, Integer> replicas = new HashMap<>();
-  private final Map<Integer, Integer> leaders = new HashMap<>();
+  private final Placement.Load load;
   private final TreeMap<RaftGroupId, List<Integer>> targets = new TreeMap<>();
 
   private ReassignmentPlanner(MetadataState state, Collection<String> topics, IntPredicate up) {
     this.state = state;
     this.up = up;
     this.racks = state.racks();
+    this.load = Placement.Load.of(state);
     state.brokers().stream().filter(b -> !b.draining()).forEach(b -> destinations.add(b.id()));
     for (TopicEntry topic : state.topics()) {
-      for (int p = 0; p < topic.partitions().size(); p++) {
-        List<Integer> brokers = topic.existingPartition(p).voterBrokers();
-        brokers.forEach(b -> replicas.merge(b, 1, Integer::sum));
-        leaders.merge(brokers.get(0), 1, Integer::sum);
-        if (topics.isEmpty() || topics.contains(topic.name())) {
+      if (topics.isEmpty() || topics.contains(topic.name())) {
+        for (int p = 0; p < topic.partitions().size(); p++) {
+          List<Integer> brokers = topic.existingPartition(p).voterBrokers();
           targets.put(new RaftGroupId(topic.id(), p), new ArrayList<>(brokers));
         }
       }
@@ -143,7 +142,7 @@ public final class ReassignmentPlanner {
 
   private void spreadOverRacks() {
     Comparator<Move> byBalance =
-        Comparator.comparingInt(move -> count(replicas, move.to) - count(replicas, move.from));
+        Comparator.comparingInt(move -> load.replicas(move.to) - load.replicas(move.from));
     for (Map.Entry<RaftGroupId, List<Integer>> target : targets.entrySet()) {
       if (state.existingRaftGroup(target.getKey()).isChanging()) {
         continue;
@@ -189,22 +188,18 @@ public final class ReassignmentPlanner {
         .min(
             Comparator.<Integer, Boolean>comparing(b -> !up.test(b))
                 .thenComparing(b -> racks.costOfMove(brokers, leaving, b))
-                .thenComparing(b -> count(replicas, b))
+                .thenComparing(load::replicas)
                 .thenComparing(b -> b));
-  }
-
-  private static int count(Map<Integer, Integer> counts, int broker) {
-    return counts.getOrDefault(broker, 0);
   }
 
   private boolean moveOne() {
     List<Integer> byLoad = new ArrayList<>(destinations);
-    byLoad.sort(Comparator.<Integer>comparingInt(b -> count(replicas, b)).thenComparing(b -> b));
+    byLoad.sort(Comparator.comparingInt(load::replicas).thenComparing(b -> b));
     for (int high = byLoad.size() - 1; high > 0; high--) {
       for (int low = 0; low < high; low++) {
         int from = byLoad.get(high);
         int to = byLoad.get(low);
-        if (count(replicas, from) - count(replicas, to) < 2) {
+        if (load.replicas(from) - load.replicas(to) < 2) {
           break;
         }
         for (Map.Entry<RaftGroupId, List<Integer>> target : targets.entrySet()) {
@@ -225,19 +220,14 @@ public final class ReassignmentPlanner {
   }
 
   private void replace(List<Integer> brokers, int position, int to) {
-    int leaderBefore = brokers.get(0);
-    int from = brokers.set(position, to);
-    replicas.merge(from, -1, Integer::sum);
-    replicas.merge(to, 1, Integer::sum);
+    load.remove(brokers);
+    brokers.set(position, to);
     // Keep preferred leaders balanced too.
-    leaders.merge(leaderBefore, -1, Integer::sum);
     int leader =
-        brokers.stream()
-            .min(Comparator.<Integer>comparingInt(b -> count(leaders, b)).thenComparing(b -> b))
-            .orElseThrow();
+        Collections.min(brokers, Comparator.comparingInt(load::leaders).thenComparing(b -> b));
     brokers.remove(Integer.valueOf(leader));
     brokers.add(0, leader);
-    leaders.merge(leader, 1, Integer::sum);
+    load.add(brokers);
   }
 
   private Map<RaftGroupId, List<Integer>> plan() {

@@ -18,23 +18,23 @@ import io.millrace.broker.cluster.message.MetadataImage;
 import io.millrace.broker.cluster.message.PartitionTarget;
 import io.millrace.broker.cluster.message.PublishPartitions;
 import io.millrace.broker.cluster.message.RegisterBroker;
-import io.millrace.broker.cluster.message.ReplicaName;
 import io.millrace.broker.cluster.message.ReplicaReport;
 import io.millrace.broker.cluster.message.ReplicasLeft;
 import io.millrace.broker.cluster.message.SetDraining;
 import io.millrace.broker.cluster.message.SetFeatureLevel;
 import io.millrace.broker.cluster.message.SetTargets;
 import io.millrace.broker.cluster.metadata.state.BrokerEntry;
+import io.millrace.broker.cluster.metadata.state.MetadataImages;
 import io.millrace.broker.cluster.metadata.state.MetadataPart;
 import io.millrace.broker.cluster.metadata.state.MetadataParts;
 import io.millrace.broker.cluster.metadata.state.MetadataState;
 import io.millrace.broker.cluster.metadata.state.PartitionEntry;
 import io.millrace.broker.cluster.metadata.state.RaftGroupId;
-import io.millrace.broker.cluster.metadata.state.RaftMember;
 import io.millrace.broker.cluster.metadata.state.ReplicaEntry;
 import io.millrace.broker.cluster.metadata.state.ReplicaId;
 import io.millrace.broker.common.RejectedException;
 import io.millrace.broker.common.Uuids;
+import io.millrace.broker.raft.RaftMember;
 import io.millrace.protocol.batch.ControlBatch;
 import io.millrace.protocol.batch.ControlType;
 import io.millrace.protocol.message.TopicChanges;
@@ -63,20 +63,12 @@ public final class MetadataCommands {
   }
 
   /**
-   * Unwraps a module's command. No field of the result is set if the command is not the module's.
+   * Unwraps a module's part of a {@link MetadataCommand} or a {@link MetadataImage}. No field of
+   * the result is set if the message has no such part.
    *
-   * @throws RejectedException if the command is malformed
+   * @throws RejectedException if the part is malformed
    */
-  public static <M extends Message> M toPart(MetadataCommand command, Parser<M> parser) {
-    return parseModuleFields(command, parser);
-  }
-
-  /** Likewise, for a module's part of an image. */
-  public static <M extends Message> M toPart(MetadataImage image, Parser<M> parser) {
-    return parseModuleFields(image, parser);
-  }
-
-  private static <M extends Message> M parseModuleFields(Message message, Parser<M> parser) {
+  public static <M extends Message> M toPart(Message message, Parser<M> parser) {
     try {
       return parser.parseFrom(message.getUnknownFields().toByteString());
     } catch (InvalidProtocolBufferException e) {
@@ -179,8 +171,8 @@ public final class MetadataCommands {
       Collection<RaftMember> voters) {
     ReplicasLeft.Builder left =
         ReplicasLeft.newBuilder().setBroker(broker).setGroup(groupTerm(key, term));
-    replicas.forEach(replica -> left.addReplicas(RaftMember.of(replica).toName()));
-    voters.forEach(voter -> left.addVoters(voter.toName()));
+    replicas.forEach(replica -> left.addReplicas(MetadataImages.nameOf(replica.member())));
+    voters.forEach(voter -> left.addVoters(MetadataImages.nameOf(voter)));
     return MetadataCommand.newBuilder().setReplicasLeft(left).build();
   }
 
@@ -217,10 +209,7 @@ public final class MetadataCommands {
             .setText(text)
             .setTerm(term)
             .setLastGeneration(lastGeneration)
-            .setSurvivor(
-                ReplicaName.newBuilder()
-                    .setBroker(survivor.broker())
-                    .setGeneration(survivor.generation())));
+            .setSurvivor(MetadataImages.nameOf(survivor)));
   }
 
   public static MetadataCommand clearLoss(RaftGroupId key) {

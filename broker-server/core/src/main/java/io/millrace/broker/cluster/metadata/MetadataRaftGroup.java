@@ -282,11 +282,7 @@ public final class MetadataRaftGroup implements ReplicaStateMachine {
   }
 
   private MetadataResult applyCommand(long index, MetadataCommand command) {
-    if (MetadataFormat.isObsolete(command)) {
-      // The check at startup does not see the entries that a leader sends later.
-      throw new IllegalStateException(
-          "metadata entry " + index + " has an older format; copy the records to a new cluster");
-    }
+    MetadataFormat.requireCurrent(command);
     MetadataState before = state;
     MetadataState.Step step =
         reportingUnknownField(() -> MetadataTransitions.apply(applied, index, command));
@@ -326,7 +322,7 @@ public final class MetadataRaftGroup implements ReplicaStateMachine {
   }
 
   @Override
-  public void applyBatchEnd(long lastIndex) {
+  public void entriesApplied(long lastIndex) {
     if (secondMachine != null) {
       secondMachine.advance(lastIndex + applied.skipped());
     }
@@ -393,6 +389,7 @@ public final class MetadataRaftGroup implements ReplicaStateMachine {
   @Override
   public void restore(ByteString image, long index, long term) {
     MetadataImage parsed = MetadataImages.parse(image);
+    MetadataFormat.requireCurrent(parsed);
     MetadataState restored = reportingUnknownField(() -> initial.restore(parsed));
     long last = restored.index() - restored.skipped();
     if (last > index) {

@@ -25,9 +25,4 @@ public record StoredBatch(Kind kind, long index, long position, BatchHeader head
   public int size() {
     return (int) header.sizeInBytes();
   }
-
-  /** Returns the file position after the batch. */
-  public long end() {
-    return position + size();
-  }
 }

@@ -68,7 +68,7 @@ public final class LogSalvage {
       return new Result(Status.OK, List.of());
     }
 
-    List<SegmentName> segments = segments();
+    List<SegmentName> segments = inspector.segments();
     long lastTrusted = Math.min(lastSynced, storedSyncFailure());
     SegmentReport previous = null;
     for (int i = 0; i < segments.size(); i++) {
@@ -98,7 +98,7 @@ public final class LogSalvage {
 
   /** Quarantines the segment that contains an entry and all later ones. */
   public List<Path> quarantineFrom(long index) throws IOException {
-    List<SegmentName> segments = segments();
+    List<SegmentName> segments = inspector.segments();
     int first = Math.max(0, LogInspector.floor(segments, index));
     return quarantine(segments.subList(first, segments.size()), "discarding entries from " + index);
   }
@@ -107,7 +107,7 @@ public final class LogSalvage {
   public void quarantineBefore(SegmentName start) throws IOException {
     acceptLossBefore(start.firstIndex());
     Quarantine quarantine = new Quarantine(disk, directory);
-    for (SegmentName name : segments()) {
+    for (SegmentName name : inspector.segments()) {
       if (name.firstIndex() < start.firstIndex()) {
         Path moved = quarantine.move(name.log(directory));
         LOG.warn("Quarantined {}", moved);
@@ -129,11 +129,6 @@ public final class LogSalvage {
 
   private static ByteBuffer encode(long index) {
     return ByteBuffer.allocate(Long.BYTES).putLong(0, index);
-  }
-
-  /** Lists the segments in log order. */
-  public List<SegmentName> segments() throws IOException {
-    return inspector.segments();
   }
 
   /** Returns the last entry before a failed fsync according to the indexes, or ALL_SYNCED. */

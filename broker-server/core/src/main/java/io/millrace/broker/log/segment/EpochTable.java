@@ -1,28 +1,37 @@
 package io.millrace.broker.log.segment;
 
-import java.util.Arrays;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.function.ToLongFunction;
 
 /**
  * The first index and offset of each Raft term in a log, like Kafka's leader epoch cache (KIP-101).
  * Immutable.
+ *
+ * @param epochs in ascending order of their terms
  */
-public final class EpochTable {
+public record EpochTable(List<Epoch> epochs) {
 
-  public static final EpochTable EMPTY = new EpochTable(new long[0], new long[0], new long[0]);
+  public static final EpochTable EMPTY = new EpochTable(List.of());
 
-  private final long[] terms;
-  private final long[] firstIndexes;
-  private final long[] firstOffsets;
+  /**
+   * The start of one term.
+   *
+   * @param firstOffset the offset of the first record in or after the term
+   */
+  public record Epoch(long term, long firstIndex, long firstOffset) {}
 
-  private EpochTable(long[] terms, long[] firstIndexes, long[] firstOffsets) {
-    this.terms = terms;
-    this.firstIndexes = firstIndexes;
-    this.firstOffsets = firstOffsets;
+  public EpochTable {
+    epochs = List.copyOf(epochs);
   }
 
   /** Creates a table without offsets. Both arrays are ascending and have the same length. */
   public static EpochTable of(long[] terms, long[] firstIndexes) {
-    return new EpochTable(terms.clone(), firstIndexes.clone(), new long[terms.length]);
+    List<Epoch> epochs = new ArrayList<>();
+    for (int i = 0; i < terms.length; i++) {
+      epochs.add(new Epoch(terms[i], firstIndexes[i], 0));
+    }
+    return new EpochTable(epochs);
   }
 
   /**
@@ -38,76 +47,66 @@ public final class EpochTable {
   }
 
   private long termStartAt(long index) {
-    int i = floor(firstIndexes, index);
-    return i < 0 ? 0 : firstIndexes[i];
+    int i = floor(Epoch::firstIndex, index);
+    return i < 0 ? 0 : firstIndex(i);
   }
 
   public int size() {
-    return terms.length;
+    return epochs.size();
   }
 
   public long term(int i) {
-    return terms[i];
+    return epochs.get(i).term;
   }
 
   /** Returns the index of the first entry of the i-th term. */
   public long firstIndex(int i) {
-    return firstIndexes[i];
+    return epochs.get(i).firstIndex;
   }
 
   /** Returns the offset of the first record in or after the i-th term. */
   public long firstOffset(int i) {
-    return firstOffsets[i];
+    return epochs.get(i).firstOffset;
   }
 
   /** Returns the highest term, or 0 if the table is empty. */
   public long lastTerm() {
-    return terms.length == 0 ? 0 : terms[terms.length - 1];
+    return epochs.isEmpty() ? 0 : term(size() - 1);
   }
 
   /** Returns a table that covers an appended entry, which is this table unless the term is new. */
   public EpochTable with(long term, long index, long offset) {
-    int size = terms.length;
-    if (size > 0 && terms[size - 1] >= term) {
+    if (!epochs.isEmpty() && lastTerm() >= term) {
       return this;
     }
-    long[] newTerms = Arrays.copyOf(terms, size + 1);
-    long[] newIndexes = Arrays.copyOf(firstIndexes, size + 1);
-    long[] newOffsets = Arrays.copyOf(firstOffsets, size + 1);
-    newTerms[size] = term;
-    newIndexes[size] = index;
-    newOffsets[size] = offset;
-    return new EpochTable(newTerms, newIndexes, newOffsets);
+    List<Epoch> extended = new ArrayList<>(epochs);
+    extended.add(new Epoch(term, index, offset));
+    return new EpochTable(extended);
   }
 
   public EpochTable withAll(EpochTable later) {
     EpochTable all = this;
-    for (int i = 0; i < later.size(); i++) {
-      all = all.with(later.terms[i], later.firstIndexes[i], later.firstOffsets[i]);
+    for (Epoch epoch : later.epochs) {
+      all = all.with(epoch.term, epoch.firstIndex, epoch.firstOffset);
     }
     return all;
   }
 
   /** Returns the table without the terms that start after an index. */
   public EpochTable upTo(long lastIndex) {
-    int keep = floor(firstIndexes, lastIndex) + 1;
-    return keep == terms.length
-        ? this
-        : new EpochTable(
-            Arrays.copyOf(terms, keep),
-            Arrays.copyOf(firstIndexes, keep),
-            Arrays.copyOf(firstOffsets, keep));
+    int keep = floor(Epoch::firstIndex, lastIndex) + 1;
+    return keep == size() ? this : new EpochTable(epochs.subList(0, keep));
   }
 
   /** Returns the table of a log that starts at the given index and offset. */
   public EpochTable from(long index, long offset) {
     EpochTable part = EMPTY;
-    for (int i = 0; i < terms.length; i++) {
-      boolean reachesIn = i + 1 == terms.length || firstIndexes[i + 1] > index;
-      if (firstIndexes[i] >= index) {
-        part = part.with(terms[i], firstIndexes[i], firstOffsets[i]);
+    for (int i = 0; i < size(); i++) {
+      boolean reachesIn = i + 1 == size() || firstIndex(i + 1) > index;
+      if (firstIndex(i) >= index) {
+        part = part.with(term(i), firstIndex(i), firstOffset(i));
       } else if (reachesIn) {
-        part = part.with(terms[i], index, offset);
+        part = part.with(term(i), index, offset);
       }
     }
     return part;
@@ -115,29 +114,29 @@ public final class EpochTable {
 
   /** Returns the term of an entry, or 0 if it precedes the table. */
   public long termAt(long index) {
-    int i = floor(firstIndexes, index);
-    return i < 0 ? 0 : terms[i];
+    int i = floor(Epoch::firstIndex, index);
+    return i < 0 ? 0 : term(i);
   }
 
   /** Returns the first offset of any later term, or else {@code logEndOffset}. */
   public long endOffsetOfTerm(long term, long logEndOffset) {
-    int i = floor(terms, term);
-    return i + 1 < terms.length ? firstOffsets[i + 1] : logEndOffset;
+    int i = floor(Epoch::term, term);
+    return i + 1 < size() ? firstOffset(i + 1) : logEndOffset;
   }
 
   /** Returns the term that wrote an offset, or the last term for the log end. 0 means unknown. */
   public long termOfOffset(long offset) {
-    int i = floor(firstOffsets, offset);
-    return i < 0 ? 0 : terms[i];
+    int i = floor(Epoch::firstOffset, offset);
+    return i < 0 ? 0 : term(i);
   }
 
-  /** Returns the last position whose value is at most {@code key}, or -1. */
-  private static int floor(long[] ascending, long key) {
+  /** Returns the last position whose field is at most {@code key}, or -1. */
+  private int floor(ToLongFunction<Epoch> field, long key) {
     int low = 0;
-    int high = ascending.length;
+    int high = size();
     while (low < high) {
       int middle = (low + high) >>> 1;
-      if (ascending[middle] <= key) {
+      if (field.applyAsLong(epochs.get(middle)) <= key) {
         low = middle + 1;
       } else {
         high = middle;
@@ -147,25 +146,12 @@ public final class EpochTable {
   }
 
   @Override
-  public boolean equals(Object other) {
-    return other instanceof EpochTable that
-        && Arrays.equals(terms, that.terms)
-        && Arrays.equals(firstIndexes, that.firstIndexes)
-        && Arrays.equals(firstOffsets, that.firstOffsets);
-  }
-
-  @Override
-  public int hashCode() {
-    return Arrays.hashCode(terms);
-  }
-
-  @Override
   public String toString() {
     StringBuilder text = new StringBuilder("[");
-    for (int i = 0; i < terms.length; i++) {
-      text.append(i == 0 ? "term " : ", term ").append(terms[i]);
-      text.append(" from index ").append(firstIndexes[i]);
-      text.append(" offset ").append(firstOffsets[i]);
+    for (int i = 0; i < size(); i++) {
+      text.append(i == 0 ? "term " : ", term ").append(term(i));
+      text.append(" from index ").append(firstIndex(i));
+      text.append(" offset ").append(firstOffset(i));
     }
     return text.append(']').toString();
   }

@@ -1,7 +1,5 @@
 package io.millrace.broker.log.segment;
 
-import io.millrace.broker.common.Failure;
-import io.millrace.broker.common.Status;
 import io.millrace.broker.io.Disk;
 import io.millrace.broker.io.DiskFile;
 import java.io.IOException;
@@ -39,9 +37,7 @@ public record SegmentMetadata(
       SegmentHeader.ReadResult start = SegmentHeader.read(file, log);
       SegmentFooter.At end = null;
       if (start.header() != null) {
-        if (checkHeader(start.header(), name, identity) instanceof Failure mismatch) {
-          throw new LogFormatException(log + ": " + mismatch.message());
-        }
+        checkHeader(log, start.header(), name, identity);
         end = SegmentFooter.find(file, size);
       }
       return new SegmentMetadata(name, size, start, end, file.hasBadBlocks(), recoveryPoint);
@@ -49,15 +45,15 @@ public record SegmentMetadata(
   }
 
   /** Checks that a header has the expected name and identity. */
-  private static Status checkHeader(SegmentHeader header, SegmentName name, LogIdentity identity) {
+  private static void checkHeader(
+      Path log, SegmentHeader header, SegmentName name, LogIdentity identity) {
     if (!header.identity().equals(identity)) {
-      return Failure.corrupt(
-          "the segment belongs to " + header.identity() + ", expected " + identity);
+      throw new LogFormatException(
+          log + ": the segment belongs to " + header.identity() + ", expected " + identity);
     }
     if (!header.name().equals(name)) {
-      return Failure.corrupt(
-          "the segment was written as " + header.name() + ".log; restore that name");
+      throw new LogFormatException(
+          log + ": the segment was written as " + header.name() + ".log; restore that name");
     }
-    return Status.OK;
   }
 }

@@ -121,7 +121,10 @@ public final class AppendRules {
     proposedBarrier.accumulateAndGet(partitionCount, Math::max);
   }
 
-  /** Like {@link #barrierProposed}, for a seal, which rejects all batches. */
+  /**
+   * Rejects all batches from now on, until the metadata lifts this <em>seal</em>. A seal keeps a
+   * topic empty while {@code EmptyTopicCheck} relies on that. Call this before proposing the seal.
+   */
   public void sealProposed(long seal) {
     proposedSeal.accumulateAndGet(seal, Math::max);
   }

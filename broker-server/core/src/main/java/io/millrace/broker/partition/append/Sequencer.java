@@ -426,8 +426,8 @@ public final class Sequencer {
    *
    * <p>Raft applies an entry only after a majority of replicas has appended it (Raft section 5.3).
    * A replica reports an append only when its log has stored the batch, and with {@code
-   * fsync=always} that includes the fsync; see {@code SegmentLogStorage.appendEntries}. So an ack
-   * means that a majority has the batch on disk. That majority need not include the leader.
+   * fsync=always} that includes the fsync; see {@code RaftNode}. So an ack means that a majority
+   * has the batch on disk. That majority need not include the leader.
    *
    * <p>Followers run this method too. They only update the producer table.
    *

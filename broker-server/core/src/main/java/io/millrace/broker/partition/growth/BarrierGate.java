@@ -1,6 +1,6 @@
 package io.millrace.broker.partition.growth;
 
-import io.millrace.broker.common.SeededIdentity;
+import io.millrace.broker.common.ReproducibleHashCode;
 import java.util.Set;
 
 /**
@@ -10,7 +10,7 @@ import java.util.Set;
  * <p>A gate is not replicated. It starts with all barriers closed, so its owner replaces it
  * whenever the group may have moved backwards. Thread-safe.
  */
-public final class BarrierGate extends SeededIdentity {
+public final class BarrierGate extends ReproducibleHashCode {
 
   /**
    * The result of checking a group's progress in the other partitions.

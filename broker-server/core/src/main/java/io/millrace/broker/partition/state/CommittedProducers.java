@@ -42,10 +42,6 @@ final class CommittedProducers {
     return byLastBatch.get(producerId);
   }
 
-  int size() {
-    return byLastBatch.size();
-  }
-
   /** Records a committed batch. The leader has already checked its sequence. */
   void applied(BatchId id, long baseOffset, long term, long logTime) {
     Producer producer = byLastBatch.remove(id.producerId());

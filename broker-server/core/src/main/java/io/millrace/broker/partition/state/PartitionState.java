@@ -140,6 +140,7 @@ public final class PartitionState<H> {
     nextOffset = image.getNextOffset();
     barriers = new Barriers(image.getBarriersList(), image.getSeal());
     logStartOffset = image.getLogStartOffset();
+    assert logStartOffset <= nextOffset : "only committed records are deleted";
     logTime = image.getLogTimeMillis();
     cleanPoint = image.getCleanPoint();
     producers.restore(image.getProducersList(), image.getProducersExpiredBeforeMillis());

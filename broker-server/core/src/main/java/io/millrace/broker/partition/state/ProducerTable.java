@@ -60,33 +60,22 @@ public final class ProducerTable<H> {
   }
 
   /**
-   * Like the other {@code decide}, but also recognizes the retry of a batch that a restore has
-   * brought back. In every other respect, a restored producer counts as unknown.
-   */
-  public Decision<H> decide(BatchId id, ByteBuffer batch, boolean resume, long maybeStoredSince) {
-    CommittedProducers.Producer producer = committed.get(id.producerId());
-    Decision<H> restored =
-        producer != null && producer.isRestored()
-            ? duplicate(BatchId.ofContent(batch), producer.window, null)
-            : null;
-    return restored != null ? restored : decideBySequence(id, producer, resume, maybeStoredSince);
-  }
-
-  /**
    * Checks a batch without changing state. The caller then records its acceptance or rejection.
    *
+   * @param batch is only read to recognize the retry of a batch that a restore has brought back. In
+   *     every other respect, a restored producer counts as unknown.
    * @param maybeStoredSince the earliest time at which an earlier attempt may have stored the
    *     batch, or {@code Long.MAX_VALUE} if there was no such attempt
    */
-  public Decision<H> decide(BatchId id, boolean resume, long maybeStoredSince) {
-    return decideBySequence(id, committed.get(id.producerId()), resume, maybeStoredSince);
-  }
+  public Decision<H> decide(BatchId id, ByteBuffer batch, boolean resume, long maybeStoredSince) {
+    CommittedProducers.Producer producer = committed.get(id.producerId());
+    if (producer != null && producer.isRestored()) {
+      Decision<H> restored = duplicate(BatchId.ofContent(batch), producer.window, null);
+      if (restored != null) {
+        return restored;
+      }
+    }
 
-  private Decision<H> decideBySequence(
-      BatchId id,
-      CommittedProducers.@Nullable Producer producer,
-      boolean resume,
-      long maybeStoredSince) {
     PendingProducers.PendingState<H> state = pendingProducers.get(id.producerId());
     if (producer != null && id.epoch() < producer.epoch) {
       return fenced(id, producer.epoch);
@@ -269,10 +258,6 @@ public final class ProducerTable<H> {
   /** Returns the last log time of the longest-idle producer, or {@code Long.MAX_VALUE}. */
   public long oldestLogTime() {
     return committed.oldestLogTime();
-  }
-
-  public int size() {
-    return committed.size();
   }
 
   /** Returns the number of producers with leader-only state. */

@@ -124,7 +124,8 @@ public final class Checkpointer {
    *
    * @return completes with false if no such checkpoint can be written now
    */
-  CompletableFuture<Boolean> ensureCheckpointAt(long index, long appliedIndex, long appliedTerm) {
+  public CompletableFuture<Boolean> ensureCheckpointAt(
+      long index, long appliedIndex, long appliedTerm) {
     Write write = writtenIndex < index ? submit(appliedIndex, appliedTerm, () -> true) : null;
     return write == null
         ? CompletableFuture.completedFuture(covers(index))
@@ -136,7 +137,7 @@ public final class Checkpointer {
   }
 
   /** Starts the checkpoints that are waiting in the lane. Any thread may call this. */
-  void expedite() {
+  public void expedite() {
     unfinished.forEach(write -> write.job().expedite());
   }
 

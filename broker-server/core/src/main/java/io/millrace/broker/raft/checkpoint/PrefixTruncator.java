@@ -1,26 +1,12 @@
 package io.millrace.broker.raft.checkpoint;
 
-import com.alipay.sofa.jraft.Closure;
-import com.alipay.sofa.jraft.Status;
-import com.alipay.sofa.jraft.core.NodeImpl;
-import com.alipay.sofa.jraft.entity.RaftOutter.SnapshotMeta;
-import com.alipay.sofa.jraft.error.RaftError;
-import com.alipay.sofa.jraft.storage.snapshot.SnapshotWriter;
 import com.google.errorprone.annotations.concurrent.GuardedBy;
-import io.millrace.broker.common.Platform;
 import io.millrace.broker.io.DiskLane;
-import io.millrace.broker.jraft.CheckpointSnapshotStorage;
-import io.millrace.broker.jraft.SegmentLogStorage;
 import io.millrace.broker.log.PartitionLog;
-import io.millrace.broker.raft.message.GroupConfiguration;
 import io.millrace.broker.raft.storage.CheckpointStore;
 import io.millrace.broker.raft.storage.ReplicaFiles;
-import io.millrace.jraft.NodeHooks;
-import io.millrace.pools.RaftPools;
 import java.io.IOException;
-import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
-import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.locks.ReentrantLock;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
@@ -32,48 +18,37 @@ import org.slf4j.LoggerFactory;
  *
  * <ol>
  *   <li>Both checkpoint generations cover the last removed entry, so a restart can use either.
- *   <li>JRaft advances its first index. Otherwise a leader would fail while reading the removed
+ *   <li>Raft advances its first index. Otherwise a leader would fail while reading the removed
  *       entries for a lagging follower.
  *   <li>The log drops the segments. In-flight reads can still use them.
  *   <li>After a delay, the {@link DiskLane} deletes the files, one segment at a time.
  * </ol>
  *
- * <p>JRaft truncates only up to its second-newest snapshot, or up to the newest if nothing has been
- * applied since (see {@code LogManagerImpl.setSnapshot}). By default it snapshots at the applied
- * index, which would hide retained entries from lagging followers. This class instead saves two
- * snapshots, at the last removed entry and at the next one, so that JRaft's view matches the files.
- *
  * <p>Threading: {@link #advance} blocks on its own disk I/O, but never on a deletion in the lane.
- * {@link #save} runs on the state machine thread, and does not block.
  */
 public final class PrefixTruncator {
 
   private static final Logger LOG = LoggerFactory.getLogger(PrefixTruncator.class);
 
-  /** A truncation that JRaft has not performed within this time is requested again. */
-  private static final long PENDING_TIMEOUT_MILLIS = 30_000;
+  /** Raft's own view of where the log starts. */
+  public interface RaftLog {
+    /** Returns the first entry that Raft may still read. */
+    long firstIndex();
+
+    /**
+     * Asks Raft to give up the entries before an index, once a checkpoint covers them. That can
+     * take several calls. Does not block.
+     *
+     * @param urgent whether the checkpoint must not wait for its turn on the disk
+     * @param onProgress called on any thread when another call can make progress
+     */
+    void releaseBefore(long index, boolean urgent, Runnable onProgress);
+  }
 
   private final ReplicaFiles files;
   private final PartitionLog log;
-  private final SegmentLogStorage storage;
-  private final CheckpointSnapshotStorage snapshots;
   private final Checkpointer checkpointer;
   private final DiskLane lane;
-  private final AtomicBoolean snapshotInFlight = new AtomicBoolean();
-
-  /**
-   * The first index that JRaft will have after the pending truncation. Repeating the request in the
-   * meantime could fill that thread's ring buffer and make JRaft reject appends.
-   */
-  private volatile long pendingFirstIndex;
-
-  private volatile long pendingSinceNanos;
-
-  /** Index of the first entry to keep. */
-  private volatile long target = 1;
-
-  /** Whether the checkpoint for the truncation must not wait for its turn on the disk. */
-  private volatile boolean urgent;
 
   /** Held during disk I/O. */
   private final ReentrantLock lock = new ReentrantLock();
@@ -93,16 +68,9 @@ public final class PrefixTruncator {
   @GuardedBy("lock")
   private long bytesBeforeDeletionWasDue;
 
-  public PrefixTruncator(
-      ReplicaFiles files,
-      SegmentLogStorage storage,
-      CheckpointSnapshotStorage snapshots,
-      Checkpointer checkpointer,
-      DiskLane lane) {
+  public PrefixTruncator(ReplicaFiles files, Checkpointer checkpointer, DiskLane lane) {
     this.files = files;
     this.log = files.log();
-    this.storage = storage;
-    this.snapshots = snapshots;
     this.checkpointer = checkpointer;
     this.lane = lane;
   }
@@ -112,12 +80,12 @@ public final class PrefixTruncator {
    *
    * @param logStartOffset records below this offset may be removed
    * @param maxIndexToDrop entries above this index are always kept
-   * @param appliedIndex JRaft's applied index, which includes configuration entries
+   * @param appliedIndex Raft's applied index, which includes configuration entries
    * @param onProgress called on any thread when another call can make progress
    * @return milliseconds until the next file deletion is due, or {@code Long.MAX_VALUE} if none is
    */
   public long advance(
-      NodeImpl node,
+      RaftLog raft,
       long logStartOffset,
       long maxIndexToDrop,
       long appliedIndex,
@@ -132,7 +100,7 @@ public final class PrefixTruncator {
         return Long.MAX_VALUE;
       }
       this.delay = delay;
-      dropSegments(node, logStartOffset, Math.min(maxIndexToDrop, appliedIndex), onProgress);
+      dropSegments(raft, logStartOffset, Math.min(maxIndexToDrop, appliedIndex), onProgress);
       files.configurations().truncatePrefix(log.prefix().firstReadableIndex());
       return scheduleDeletion(onProgress);
     } finally {
@@ -142,13 +110,12 @@ public final class PrefixTruncator {
 
   @GuardedBy("lock")
   private void dropSegments(
-      NodeImpl node, long logStartOffset, long maxIndexToDrop, Runnable onProgress)
+      RaftLog raft, long logStartOffset, long maxIndexToDrop, Runnable onProgress)
       throws IOException {
     log.prefix().closeActiveBelow(logStartOffset);
     long wanted = log.prefix().firstIndexAbove(logStartOffset, maxIndexToDrop);
     if (wanted > log.firstIndex()) {
-      storage.onPrefixTruncated(onProgress);
-      urgent = delay.limitsBytes();
+      boolean urgent = delay.limitsBytes();
       if (urgent) {
         checkpointer.expedite();
       }
@@ -156,7 +123,7 @@ public final class PrefixTruncator {
       if (checkpoints.newestIndex() >= wanted - 1 && checkpoints.oldestIndex() < wanted - 1) {
         checkpoints.copyNewest();
       }
-      long released = Math.min(storage.raftFirstIndex() - 1, checkpoints.oldestIndex());
+      long released = Math.min(raft.firstIndex() - 1, checkpoints.oldestIndex());
       long first = log.prefix().firstIndexAbove(logStartOffset, Math.min(maxIndexToDrop, released));
       if (first > log.firstIndex()) {
         LOG.debug(
@@ -164,10 +131,12 @@ public final class PrefixTruncator {
             files.name(),
             first,
             log.firstIndex());
+        assert first - 1 <= checkpoints.oldestIndex()
+            : "a restart from either checkpoint finds all entries after it";
         log.prefix().drop(first);
       }
-      if (first < wanted && !isPending(wanted)) {
-        requestSnapshot(node, wanted, onProgress);
+      if (first < wanted) {
+        raft.releaseBefore(wanted, urgent, onProgress);
       }
     }
   }
@@ -249,77 +218,5 @@ public final class PrefixTruncator {
     } finally {
       lock.unlock();
     }
-  }
-
-  private boolean isPending(long wanted) {
-    return pendingFirstIndex >= wanted
-        && Platform.current().nanoTime() - pendingSinceNanos
-            < TimeUnit.MILLISECONDS.toNanos(PENDING_TIMEOUT_MILLIS);
-  }
-
-  private void requestSnapshot(NodeImpl node, long wanted, Runnable onProgress) {
-    if (!snapshotInFlight.compareAndSet(false, true)) {
-      return;
-    }
-    target = wanted;
-    long before = snapshots.lastIndex();
-    node.snapshot(
-        status -> {
-          if (status.isOk()) {
-            // JRaft will truncate up to the snapshot that preceded this request.
-            if (before > 0) {
-              pendingFirstIndex = before + 1;
-              pendingSinceNanos = Platform.current().nanoTime();
-            }
-            snapshotInFlight.set(false);
-            onProgress.run();
-          } else {
-            snapshotInFlight.set(false);
-            LOG.debug("{}: JRaft postponed prefix truncation: {}", files.name(), status);
-          }
-        });
-  }
-
-  /** Handles JRaft's snapshot callback: writes a checkpoint, then reports the snapshot index. */
-  public void save(SnapshotWriter writer, Closure done) {
-    CompletableFuture<Status> saved;
-    try {
-      saved = trySave(writer.getCurrentMeta(), done);
-    } catch (RuntimeException e) {
-      LOG.error("{}: failed to save a snapshot", files.name(), e);
-      saved = CompletableFuture.completedFuture(new Status(RaftError.EINTERNAL, "snapshot failed"));
-    }
-    // JRaft takes no further snapshots until this closure has run.
-    var unused = saved.thenAccept(status -> RaftPools.runReportingFailure(() -> done.run(status)));
-  }
-
-  private CompletableFuture<Status> trySave(SnapshotMeta applied, Closure done) {
-    long appliedIndex = applied.getLastIncludedIndex();
-    long first = Math.min(target, appliedIndex + 1);
-    long last = snapshots.lastIndex();
-    long index = last < first - 1 ? first - 1 : last + 1;
-    long term = storage.getTerm(index);
-    if (index > appliedIndex || term == 0) {
-      return CompletableFuture.completedFuture(postponed("entry %s is not in the log yet", index));
-    }
-    GroupConfiguration members = files.configurations().effectiveAt(index);
-    if (members == null) {
-      return CompletableFuture.completedFuture(
-          postponed("the configuration at entry %s is unknown", index));
-    }
-    NodeHooks.backdateSnapshot(done, CheckpointSnapshotStorage.meta(index, term, members));
-    // The checkpoint must cover this index: an idle group takes no further snapshot.
-    CompletableFuture<Boolean> checkpointed =
-        checkpointer.ensureCheckpointAt(index, appliedIndex, applied.getLastIncludedTerm());
-    if (urgent) {
-      checkpointer.expedite();
-    }
-    return checkpointed.thenApply(
-        covered -> covered ? Status.OK() : postponed("no checkpoint covers entry %s yet", index));
-  }
-
-  /** Reports a temporary condition as EAGAIN, because EIO would stop the node. */
-  private static Status postponed(String reason, long index) {
-    return new Status(RaftError.EAGAIN, reason, index);
   }
 }

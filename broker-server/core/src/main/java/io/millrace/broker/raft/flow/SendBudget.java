@@ -175,7 +175,7 @@ public final class SendBudget {
   /** One part of the budget. Guarded by the budget's lock. */
   private class Share {
     private final List<Priority> order;
-    public long usedBytes;
+    long usedBytes;
 
     /**
      * Whether a turn is running. If not, no waiting sender fits, so a new request overtakes nobody.
@@ -190,11 +190,11 @@ public final class SendBudget {
       return usedBytes + REQUEST_BYTES <= limitBytes / 2;
     }
 
-    public void charge(Sender sender, int bytes) {
+    void charge(Sender sender, int bytes) {
       usedBytes += bytes;
     }
 
-    public void release(Sender sender, int bytes) {
+    void release(Sender sender, int bytes) {
       usedBytes -= bytes;
       serveNext();
     }
@@ -263,14 +263,14 @@ public final class SendBudget {
     }
 
     @Override
-    public void charge(Sender sender, int bytes) {
+    void charge(Sender sender, int bytes) {
       InFlight before = inFlight.getOrDefault(sender, new InFlight(0, scheduler.nowMillis()));
       inFlight.put(sender, new InFlight(before.bytes + bytes, before.sinceMillis));
       super.charge(sender, bytes);
     }
 
     @Override
-    public void release(Sender sender, int bytes) {
+    void release(Sender sender, int bytes) {
       int rest = requireNonNull(inFlight.remove(sender)).bytes - bytes;
       if (rest > 0) {
         inFlight.put(sender, new InFlight(rest, scheduler.nowMillis()));

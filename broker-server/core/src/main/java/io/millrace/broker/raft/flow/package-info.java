@@ -1,5 +1,2 @@
-/**
- * Limits what the leaders on a broker send to each peer. Start with {@code SendBudget}, then read
- * {@code FollowerFlow}.
- */
+/** Limits what the leaders on a broker send to each peer. Start with {@code SendBudget}. */
 package io.millrace.broker.raft.flow;

@@ -1,19 +1,17 @@
 package io.millrace.broker.raft.storage;
 
-import com.alipay.sofa.jraft.conf.Configuration;
-import com.alipay.sofa.jraft.conf.ConfigurationEntry;
-import com.alipay.sofa.jraft.entity.LogEntry;
-import com.alipay.sofa.jraft.entity.LogId;
-import com.alipay.sofa.jraft.entity.PeerId;
 import com.google.errorprone.annotations.concurrent.GuardedBy;
 import com.google.protobuf.InvalidProtocolBufferException;
 import io.millrace.broker.log.BatchEntry;
+import io.millrace.broker.log.PartitionLog;
+import io.millrace.broker.raft.RaftMember;
+import io.millrace.broker.raft.message.Checkpoint;
 import io.millrace.broker.raft.message.ConfigurationAt;
 import io.millrace.broker.raft.message.GroupConfiguration;
 import io.millrace.protocol.batch.ControlBatch;
 import io.millrace.protocol.batch.ControlType;
 import io.millrace.protocol.batch.InvalidBatchException;
-import java.nio.ByteBuffer;
+import java.io.IOException;
 import java.util.ArrayList;
 import java.util.Collection;
 import java.util.List;
@@ -23,8 +21,8 @@ import java.util.TreeMap;
 import org.jspecify.annotations.Nullable;
 
 /**
- * An in-memory index of the configuration entries in a Raft log. JRaft appends one per election and
- * membership change. Also converts configurations between JRaft's types and the stored form.
+ * An in-memory index of the configuration entries in a Raft log. A leader appends one when it is
+ * elected, and for each membership change.
  *
  * <p>Threading: thread-safe.
  */
@@ -35,7 +33,33 @@ public final class ConfigurationHistory {
 
   /** Parsed once, because every timer of the group asks for them. */
   @GuardedBy("this")
-  private List<PeerId> newestPeers = List.of();
+  private List<RaftMember> newestPeers = List.of();
+
+  /** Reads the configurations in a checkpoint, if there is one, and in the entries after it. */
+  public void load(PartitionLog log, @Nullable Checkpoint checkpoint) throws IOException {
+    long replayFrom = log.firstIndex();
+    if (checkpoint != null) {
+      checkpoint.getConfigurationsList().forEach(this::add);
+      replayFrom = checkpoint.getIndex() + 1;
+    }
+    log.forEachControl(replayFrom, this::addIfConfiguration);
+  }
+
+  private void addIfConfiguration(BatchEntry entry) {
+    try {
+      var control = ControlBatch.decode(entry.batch());
+      if (control.type() == ControlType.CONF) {
+        add(
+            ConfigurationAt.newBuilder()
+                .setIndex(entry.index())
+                .setTerm(entry.term())
+                .setConfiguration(GroupConfiguration.parseFrom(control.value()))
+                .build());
+      }
+    } catch (InvalidBatchException | InvalidProtocolBufferException e) {
+      throw new IllegalStateException("entry " + entry.index() + " cannot be decoded", e);
+    }
+  }
 
   public synchronized void add(ConfigurationAt entry) {
     byIndex.put(entry.getIndex(), entry);
@@ -50,8 +74,7 @@ public final class ConfigurationHistory {
   @GuardedBy("this")
   private void parseNewestPeers() {
     ConfigurationAt newest = newest();
-    newestPeers =
-        newest == null ? List.of() : List.copyOf(peers(newest.getConfiguration().getPeersList()));
+    newestPeers = newest == null ? List.of() : members(newest.getConfiguration().getPeersList());
   }
 
   /** Drops entries before {@code firstIndex}, except the one still in effect there. */
@@ -90,80 +113,22 @@ public final class ConfigurationHistory {
   }
 
   /** Returns the outgoing voters of a joint consensus, or an empty list. */
-  public Collection<PeerId> newestOldPeers() {
+  public Collection<RaftMember> newestOldPeers() {
     ConfigurationAt newest = newest();
-    return newest == null ? List.of() : peers(newest.getConfiguration().getOldPeersList());
+    return newest == null ? List.of() : members(newest.getConfiguration().getOldPeersList());
   }
 
-  public Collection<PeerId> newestLearners() {
+  public Collection<RaftMember> newestLearners() {
     ConfigurationAt newest = newest();
-    return newest == null ? List.of() : peers(newest.getConfiguration().getLearnersList());
+    return newest == null ? List.of() : members(newest.getConfiguration().getLearnersList());
   }
 
   /** Returns the voters of the latest configuration, or an empty list if there is none. */
-  public synchronized Collection<PeerId> newestPeers() {
+  public synchronized Collection<RaftMember> newestPeers() {
     return newestPeers;
   }
 
-  public static ByteBuffer toBatch(LogEntry entry) {
-    return ControlBatch.encode(ControlType.CONF, fromEntry(entry));
-  }
-
-  public static ConfigurationAt fromBatch(BatchEntry entry)
-      throws InvalidBatchException, InvalidProtocolBufferException {
-    return ConfigurationAt.newBuilder()
-        .setIndex(entry.index())
-        .setTerm(entry.term())
-        .setConfiguration(GroupConfiguration.parseFrom(ControlBatch.decode(entry.batch()).value()))
-        .build();
-  }
-
-  public static ConfigurationAt at(LogEntry entry) {
-    return ConfigurationAt.newBuilder()
-        .setIndex(entry.getId().getIndex())
-        .setTerm(entry.getId().getTerm())
-        .setConfiguration(fromEntry(entry))
-        .build();
-  }
-
-  private static GroupConfiguration fromEntry(LogEntry entry) {
-    return GroupConfiguration.newBuilder()
-        .addAllPeers(names(entry.getPeers()))
-        .addAllOldPeers(names(entry.getOldPeers()))
-        .addAllLearners(names(entry.getLearners()))
-        .addAllOldLearners(names(entry.getOldLearners()))
-        .build();
-  }
-
-  public static void fill(LogEntry entry, GroupConfiguration configuration) {
-    entry.setPeers(peers(configuration.getPeersList()));
-    // JRaft expects null, not an empty list, outside joint consensus.
-    entry.setOldPeers(orNull(peers(configuration.getOldPeersList())));
-    entry.setLearners(orNull(peers(configuration.getLearnersList())));
-    entry.setOldLearners(orNull(peers(configuration.getOldLearnersList())));
-  }
-
-  public static ConfigurationEntry toJRaft(ConfigurationAt at) {
-    GroupConfiguration stored = at.getConfiguration();
-    return new ConfigurationEntry(
-        new LogId(at.getIndex(), at.getTerm()),
-        new Configuration(peers(stored.getPeersList()), peers(stored.getLearnersList())),
-        new Configuration(peers(stored.getOldPeersList()), peers(stored.getOldLearnersList())));
-  }
-
-  private static @Nullable List<PeerId> orNull(List<PeerId> peers) {
-    return peers.isEmpty() ? null : peers;
-  }
-
-  private static List<String> names(@Nullable Collection<PeerId> peers) {
-    return peers == null ? List.of() : peers.stream().map(PeerId::toString).toList();
-  }
-
-  private static List<PeerId> peers(Collection<String> names) {
-    List<PeerId> peers = new ArrayList<>(names.size());
-    for (String name : names) {
-      peers.add(PeerId.parsePeer(name));
-    }
-    return peers;
+  private static List<RaftMember> members(List<String> names) {
+    return names.stream().map(RaftMember::parse).toList();
   }
 }

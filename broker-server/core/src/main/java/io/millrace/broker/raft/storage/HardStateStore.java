@@ -594,11 +594,8 @@ public final class HardStateStore implements AutoCloseable {
       if (freshA != null) {
         freshA.close();
       }
-      for (String name : List.of(FILE_A, FILE_B)) {
-        if (disk.exists(temporaryPath(name))) {
-          disk.delete(temporaryPath(name));
-        }
-      }
+      disk.deleteIfExists(temporaryPath(FILE_A));
+      disk.deleteIfExists(temporaryPath(FILE_B));
     } catch (IOException e) {
       cause.addSuppressed(e);
     }

@@ -10,7 +10,7 @@ import org.jspecify.annotations.Nullable;
  *
  * @param name the replica's name in logs and errors, such as {@code orders-2}
  * @param checkpoint the state to restore, or null to replay the whole log
- * @param configurations empty until {@link SegmentLogStorage#load} has read them from the files
+ * @param configurations empty until {@link ConfigurationHistory#load} has read them from the files
  */
 public record ReplicaFiles(
     String name,

@@ -11,7 +11,6 @@ import io.millrace.broker.cluster.metadata.state.TopicSettingsRules;
 import io.millrace.broker.common.BrokerExecutors;
 import io.millrace.broker.common.Failure;
 import io.millrace.broker.common.Platform;
-import io.millrace.broker.jraft.PeerIds;
 import io.millrace.broker.log.FsyncPolicy;
 import io.millrace.broker.log.LogConfig;
 import io.millrace.broker.log.segment.LogIdentity;
@@ -21,6 +20,7 @@ import io.millrace.broker.partition.common.PartitionEnvironment;
 import io.millrace.broker.partition.common.PartitionExtension;
 import io.millrace.broker.partition.common.PartitionId;
 import io.millrace.broker.partition.common.PartitionSettings;
+import io.millrace.broker.raft.RaftMember;
 import io.millrace.broker.raft.message.StoredHealth;
 import io.millrace.broker.raft.storage.HardStateStore;
 import io.millrace.broker.replica.ReplicaSpec;
@@ -117,23 +117,15 @@ public final class LocalPartitions implements LocalReplicas, PartitionLookup {
     if (topic.partition(partition) == null) {
       return new Failure(
           ErrorCode.UNKNOWN_PARTITION,
-          "topic "
-              + topic.name()
-              + " has partitions 0 to "
-              + (topic.partitions().size() - 1)
-              + ", not "
-              + partition);
+          "topic %s has partitions 0 to %s, not %s"
+              .formatted(topic.name(), topic.partitions().size() - 1, partition));
     }
     LeaderDirectory.Leader leader = leaders.leader(topicId, partition);
     if (topic.existingPartition(partition).onBroker(brokerId) != null && leader.broker() == 0) {
       return new Failure(
           ErrorCode.NOT_READY,
-          topic.name()
-              + "-"
-              + partition
-              + " has no known leader and is offline on broker "
-              + brokerId
-              + "; see `cluster status`");
+          "%s-%s has no known leader and is offline on broker %s; see `cluster status`"
+              .formatted(topic.name(), partition, brokerId));
     }
     return new Failure(
         ErrorCode.NOT_LEADER,
@@ -273,8 +265,8 @@ public final class LocalPartitions implements LocalReplicas, PartitionLookup {
         directories.of(id),
         new LogIdentity(clusterId, id.topicId(), id.partition()),
         config,
-        PeerIds.of(brokerId, id.generation()),
-        voters.stream().map(voter -> PeerIds.of(voter, 0)).toList(),
+        new RaftMember(brokerId, id.generation()),
+        voters.stream().map(voter -> new RaftMember(voter, 0)).toList(),
         voters.isEmpty() ? 0 : voters.get(0));
   }
 

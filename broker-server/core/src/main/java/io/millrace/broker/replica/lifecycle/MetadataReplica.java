@@ -6,12 +6,12 @@ import io.millrace.broker.datadir.DataDirectory;
 import io.millrace.broker.datadir.DataLayout;
 import io.millrace.broker.datadir.MirroredProperties;
 import io.millrace.broker.io.Disk;
-import io.millrace.broker.jraft.PeerIds;
 import io.millrace.broker.log.FsyncPolicy;
 import io.millrace.broker.log.LogConfig;
 import io.millrace.broker.log.PartitionLog;
 import io.millrace.broker.log.segment.LogIdentity;
 import io.millrace.broker.raft.RaftGroup;
+import io.millrace.broker.raft.RaftMember;
 import io.millrace.broker.raft.ReplicaStateMachine;
 import io.millrace.broker.replica.ReplicaSpec;
 import java.io.IOException;
@@ -103,8 +103,8 @@ public final class MetadataReplica {
         DataLayout.metadataLog(directory.path()),
         new LogIdentity(clusterId, RaftGroupId.METADATA.topicId(), 0),
         new LogConfig(FsyncPolicy.ALWAYS, 0, SEGMENT_BYTES),
-        PeerIds.of(directory.identity().id(), replicaGeneration),
-        directory.bootstrapVoters().stream().map(voter -> PeerIds.of(voter, 0)).toList(),
+        new RaftMember(directory.identity().id(), replicaGeneration),
+        directory.bootstrapVoters().stream().map(voter -> new RaftMember(voter, 0)).toList(),
         0);
   }
 

@@ -36,24 +36,12 @@ import org.slf4j.LoggerFactory;
  * <p>{@code replica.id} is written last and marks a directory as complete. Every change is durable
  * on return. The reconciler calls all methods, and may create different replicas concurrently.
  */
-public final class ReplicaDirectories {
+public record ReplicaDirectories(Disk disk, Path topics, String clusterId, UUID incarnation) {
 
   private static final Logger LOG = LoggerFactory.getLogger(ReplicaDirectories.class);
 
   private static final String QUARANTINE_PREFIX = "aside-";
   private static final String DELETED_PREFIX = "gone-";
-
-  private final Disk disk;
-  private final Path topics;
-  private final String clusterId;
-  private final UUID incarnation;
-
-  public ReplicaDirectories(Disk disk, Path topics, String clusterId, UUID incarnation) {
-    this.disk = disk;
-    this.topics = topics;
-    this.clusterId = clusterId;
-    this.incarnation = incarnation;
-  }
 
   public Path of(ReplicaId id) {
     return topics.resolve(DataLayout.replicaName(id.topicId(), id.partition()));

@@ -409,7 +409,8 @@ public final class ReplicaManager implements AutoCloseable {
     // They truncate only after a failed fsync, and the replica must then resync.
     boolean syncsBeforeAck = slot.spec.syncsBeforeAck(stateOf(slot));
     boolean truncates = syncsBeforeAck ? log.failed() : log.durabilityUnknown();
-    boolean resyncs = (truncates && !syncsBeforeAck) || (replica.isTooFarBehind() && !log.failed());
+    boolean resyncs =
+        (truncates && !syncsBeforeAck) || (replica.failure().isTooFarBehind() && !log.failed());
     if (resyncs && stateOf(slot).isHealthy()) {
       hardState.saveNeedsResync(
           slot.spec.groupId(),

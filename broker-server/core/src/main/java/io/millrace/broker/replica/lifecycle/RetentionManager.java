@@ -247,13 +247,7 @@ public final class RetentionManager implements AutoCloseable {
     }
     // These come last, because they may write to the disk, which the deletions have to free first.
     if (settingsAreCurrent) {
-      partition
-          .maintenance()
-          .applyRetention(
-              new RetentionPolicy(
-                  settings.getRetentionMillis(),
-                  settings.getRetentionBytes(),
-                  topic.restoredMillis()));
+      partition.maintenance().applyRetention(RetentionPolicy.of(settings, topic.restoredMillis()));
       replicas.setFsync(replica, LocalPartitions.logConfig(settings));
     }
   }

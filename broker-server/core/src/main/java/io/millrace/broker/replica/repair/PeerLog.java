@@ -41,10 +41,6 @@ record PeerLog(
     CompactedInfo compacted,
     boolean needsEveryVoter) {
 
-  PeerLog {
-    corrupt = List.copyOf(corrupt);
-  }
-
   static PeerLog of(int broker, ReplicaStateResponse response) {
     return new PeerLog(
         broker,

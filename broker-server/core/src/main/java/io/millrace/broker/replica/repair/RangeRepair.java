@@ -327,12 +327,10 @@ final class RangeRepair {
     }
     long oldStartOffset = originalStart(lost).baseOffset();
     if (target.state().lossPermittedFrom() > oldStartOffset) {
-      return waitFor(
-          "waiting for an operator: only records from offset "
-              + start.baseOffset()
-              + " can be kept; run `partition salvage --accept-loss-from "
-              + oldStartOffset
-              + "`");
+      String step =
+          "waiting for an operator: only records from offset %s can be kept;"
+              + " run `partition salvage --accept-loss-from %s`";
+      return waitFor(step.formatted(start.baseOffset(), oldStartOffset));
     }
     close();
     LOG.warn("{}: salvage is discarding records before offset {}", name, start.baseOffset());
@@ -345,7 +343,7 @@ final class RangeRepair {
   /** Returns the next segment if a checkpoint covers all entries before it, or else null. */
   private @Nullable SegmentName firstSegmentAfterCorruption() throws IOException {
     long checkpoint = target.checkpoints().newestIndex();
-    return target.salvage.segments().stream()
+    return target.inspector.segments().stream()
         .filter(each -> each.firstIndex() > corruptIndex && each.firstIndex() <= checkpoint + 1)
         .findFirst()
         .orElse(null);
@@ -353,7 +351,7 @@ final class RangeRepair {
 
   /** Returns where the log started, including segments that are missing. */
   private SegmentName originalStart(@Nullable Gap lost) throws IOException {
-    SegmentName first = target.salvage.segments().get(0);
+    SegmentName first = target.inspector.segments().get(0);
     if (target.compactedEnd() > 0) {
       return new SegmentName(0, first.firstIndex());
     }

@@ -2,7 +2,6 @@ package io.millrace.broker.replica.repair;
 
 import static java.util.Objects.requireNonNull;
 
-import io.millrace.broker.jraft.PeerIds;
 import io.millrace.broker.log.BatchEntry;
 import io.millrace.broker.log.FsyncPolicy;
 import io.millrace.broker.log.LogConfig;
@@ -197,9 +196,9 @@ final class RepairTarget {
   Set<Integer> otherBrokers() {
     Set<Integer> brokers = new TreeSet<>(context.locator().apply(spec.name()));
     if (brokers.isEmpty()) {
-      spec.initialVoters().forEach(peer -> brokers.add(PeerIds.brokerOf(peer)));
+      spec.initialVoters().forEach(peer -> brokers.add(peer.broker()));
     }
-    brokers.remove(PeerIds.brokerOf(spec.self()));
+    brokers.remove(spec.self().broker());
     return brokers;
   }
 

@@ -187,7 +187,10 @@ public final class ReplicaSource {
     return state.build();
   }
 
-  /** Returns whether the voters, or the old ones of a joint consensus, are only one or two. */
+  /**
+   * Returns whether no leader can be elected while any one voter is missing. That is so for one or
+   * two voters, whose majority is all of them. In a joint consensus, the old voters count too.
+   */
   private static boolean needsEveryVoter(ConfigurationAt members) {
     var configuration = members.getConfiguration();
     return IntStream.of(configuration.getPeersCount(), configuration.getOldPeersCount())

@@ -3,10 +3,8 @@ package io.millrace.broker.replica.repair;
 import io.millrace.broker.common.Mark;
 import io.millrace.broker.common.Platform;
 import io.millrace.broker.common.Probe;
-import io.millrace.broker.io.Disk;
 import io.millrace.broker.io.DiskSpace;
 import io.millrace.broker.io.WriteBack;
-import io.millrace.broker.jraft.PeerIds;
 import io.millrace.broker.log.BatchEntry;
 import io.millrace.broker.log.PartitionLog;
 import io.millrace.broker.log.segment.CorruptLogException;
@@ -141,7 +139,7 @@ final class Resync {
   private ResyncPlanner.LocalLog describeLocalLog() throws IOException {
     PartitionLog log = target.log();
     return new ResyncPlanner.LocalLog(
-        PeerIds.brokerOf(target.spec.self()),
+        target.spec.self().broker(),
         isIntact(target.state()),
         log.firstIndex(),
         log.lastIndex(),
@@ -186,12 +184,8 @@ final class Resync {
     LOG.info("{}: resetting the log to start at index {}", name, source.firstIndex());
     Path quarantine = log.reset(source.firstIndex(), source.firstOffset());
     if (quarantine != null && ResyncPlanner.isOutdated(local, source)) {
-      Disk disk = target.context.disk();
-      for (Path file : disk.list(quarantine)) {
-        disk.delete(file);
-      }
-      disk.delete(quarantine);
-      disk.syncDirectory(log.directory());
+      target.context.disk().deleteTree(quarantine);
+      target.context.disk().syncDirectory(log.directory());
     }
   }
 

@@ -11,11 +11,11 @@ import io.millrace.broker.cluster.metadata.state.MetadataResults;
 import io.millrace.broker.cluster.metadata.state.MetadataState;
 import io.millrace.broker.cluster.metadata.state.PartitionEntry;
 import io.millrace.broker.cluster.metadata.state.RaftGroupId;
-import io.millrace.broker.cluster.metadata.state.RaftMember;
 import io.millrace.broker.cluster.metadata.state.ReplicaEntry;
 import io.millrace.broker.cluster.metadata.state.ReplicaId;
 import io.millrace.broker.common.Failure;
 import io.millrace.broker.common.Status;
+import io.millrace.broker.raft.RaftMember;
 import io.millrace.common.ErrorCode;
 import java.util.ArrayList;
 import java.util.Collection;
@@ -277,7 +277,7 @@ final class MembershipSimulation {
     PartitionEntry target = truth.truth().raftGroup(KEY);
     for (ReplicaEntry removed : target.removed()) {
       if (removed.broker() == broker) {
-        RaftMember name = RaftMember.of(removed);
+        RaftMember name = removed.member();
         assertThat(voters).as("a directory is deleted").doesNotContain(name);
         running.remove(name);
         deleted.add(name);
@@ -286,12 +286,12 @@ final class MembershipSimulation {
       }
     }
     for (ReplicaEntry replica : truth.truth().raftGroup(KEY).replicas()) {
-      if (replica.broker() == broker && !running.contains(RaftMember.of(replica))) {
+      if (replica.broker() == broker && !running.contains(replica.member())) {
         truth.commit(
             Commands.started(broker, new ReplicaId(KEY.topicId(), 0, replica.generation())));
         // A resync copies the leader's configurations.
-        running.add(RaftMember.of(replica));
-        held.put(RaftMember.of(replica), confIndex);
+        running.add(replica.member());
+        held.put(replica.member(), confIndex);
       }
     }
   }
@@ -344,7 +344,7 @@ final class MembershipSimulation {
   private boolean isAtTarget() {
     PartitionEntry target = truth.truth().raftGroup(KEY);
     Set<RaftMember> wanted = new TreeSet<>();
-    target.voters().forEach(r -> wanted.add(RaftMember.of(r)));
+    target.voters().forEach(r -> wanted.add(r.member()));
     return !target.isChanging() && voters.equals(wanted);
   }
 }

@@ -31,8 +31,8 @@ class MetadataRaftGroupTest {
     apply(3, Commands.register(1));
     apply(4, Commands.register(2));
     assertThat(reported).hasValue(0);
-    group.applyBatchEnd(4);
-    group.applyBatchEnd(4);
+    group.entriesApplied(4);
+    group.entriesApplied(4);
     assertThat(reported).hasValue(1);
     assertThat(group.state().index()).isEqualTo(4);
     assertThat(group.state().brokers()).hasSize(2);

@@ -26,7 +26,7 @@ class SegmentVerifierTest extends SegmentFixture {
     long index = SegmentName.parse(closed()).firstIndex();
     for (StoredBatch batch : batches) {
       assertThat(batch.position()).isEqualTo(position);
-      position = batch.end();
+      position = batch.position() + batch.size();
       if (batch.kind() == StoredBatch.Kind.ENTRY) {
         assertThat(batch.index()).isEqualTo(index);
         assertThat(batch.term()).isEqualTo((int) (1 + index / 9));
@@ -109,14 +109,14 @@ class SegmentVerifierTest extends SegmentFixture {
                 victim.index(),
                 victim.header().baseOffset(),
                 victim.position(),
-                victim.end(),
+                victim.position() + victim.size(),
                 false,
                 "the checksum does not match"));
     assertThat(report.valid()).hasSize(2);
     assertThat(report.valid().get(0).nextIndex()).isEqualTo(victim.index());
     assertThat(report.valid().get(0).endPosition()).isEqualTo(victim.position());
     assertThat(report.valid().get(1).firstIndex()).isEqualTo(victim.index() + 1);
-    assertThat(report.valid().get(1).position()).isEqualTo(victim.end());
+    assertThat(report.valid().get(1).position()).isEqualTo(victim.position() + victim.size());
     assertThat(report.footer()).as("the footer is still valid").isNotNull();
   }
 

@@ -58,7 +58,7 @@ class SequencerRaceTest {
           if (next != null) {
             machine.logWritten(++index);
             machine.apply(index, 1, next.batch, next.callback);
-            machine.applyBatchEnd(index);
+            machine.entriesApplied(index);
           }
         }
       } catch (InterruptedException e) {

@@ -626,7 +626,9 @@ class SequencerTest {
     fixture.clock.millis += SequencerFixture.SETTINGS.producerExpiryMillis();
     fixture.send(Batches.plain(1, 10));
     fixture.raft.commitAll();
-    assertThat(fixture.state.producers().size()).as("not later than the limit").isEqualTo(1);
+    assertThat(fixture.state.producers().toImage().size())
+        .as("not later than the limit")
+        .isEqualTo(1);
     fixture.clock.millis += 1000;
     fixture.send(Batches.plain(1, 10));
     fixture.send(Batches.plain(1, 10));
@@ -634,7 +636,7 @@ class SequencerTest {
     assertThat(fixture.storedControl())
         .containsExactly(
             ControlType.TIME, ControlType.TIME, ControlType.TIME, ControlType.PRODUCER_EXPIRE);
-    assertThat(fixture.state.producers().size()).isZero();
+    assertThat(fixture.state.producers().toImage().size()).isZero();
     assertThat(fixture.metrics.producersExpired.count()).isEqualTo(1);
     assertThat(code(send(batch(PRODUCER, 1, 1)))).isEqualTo(ErrorCode.UNKNOWN_PRODUCER);
     CompletableFuture<AppendResult> resumed = fixture.resume(batch(PRODUCER, 1, 1));
@@ -652,12 +654,12 @@ class SequencerTest {
 
     fixture.send(Batches.plain(1, 10));
     fixture.raft.commitAll();
-    assertThat(fixture.state.producers().size()).isOne();
+    assertThat(fixture.state.producers().toImage().size()).isOne();
 
     fixture.clock.millis += SequencerFixture.SETTINGS.producerGraceMillis();
     fixture.send(Batches.plain(1, 10));
     fixture.raft.commitAll();
-    assertThat(fixture.state.producers().size()).isZero();
+    assertThat(fixture.state.producers().toImage().size()).isZero();
   }
 
   @Test
@@ -668,7 +670,7 @@ class SequencerTest {
     fixture.clock.step(2 * SequencerFixture.SETTINGS.producerExpiryMillis());
     fixture.send(Batches.plain(1, 10));
     fixture.raft.commitAll();
-    assertThat(fixture.state.producers().size()).isEqualTo(1);
+    assertThat(fixture.state.producers().toImage().size()).isEqualTo(1);
   }
 
   @Test
@@ -697,7 +699,7 @@ class SequencerTest {
     fixture.raft.commitAll();
     assertThat(code(late)).isEqualTo(ErrorCode.NONE);
     assertThat(code(next)).isEqualTo(ErrorCode.NONE);
-    assertThat(fixture.state.producers().size()).isEqualTo(1);
+    assertThat(fixture.state.producers().toImage().size()).isEqualTo(1);
   }
 
   private static ByteBuffer logStart(long offset) {

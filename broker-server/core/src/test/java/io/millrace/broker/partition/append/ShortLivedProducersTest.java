@@ -129,7 +129,7 @@ class ShortLivedProducersTest {
     fixture.sequencer.expireProducers(30_000, status -> assertThat(status).isEqualTo(Status.OK));
     fixture.raft.commitAll();
 
-    assertThat(fixture.state.producers().size()).isEqualTo(1);
+    assertThat(fixture.state.producers().toImage().size()).isEqualTo(1);
     assertThat(append(LIVE_PRODUCER, 1, false, null).join().duplicate()).isTrue();
     assertThat(code(append(nextProducer++, 0, false, null))).isEqualTo(ErrorCode.NONE);
   }

@@ -6,10 +6,14 @@ import io.millrace.broker.limit.Limit;
 import io.millrace.broker.limit.Quota;
 import io.millrace.common.ErrorCode;
 import io.millrace.common.Outcome;
+import java.nio.ByteBuffer;
 import org.junit.jupiter.api.Nested;
 import org.junit.jupiter.api.Test;
 
 class ProducerTableTest {
+
+  /** The table reads a batch only for a producer that was restored from a backup. */
+  private static final ByteBuffer NO_CONTENT = ByteBuffer.allocate(0);
 
   private static final long PRODUCER = 7;
   private static final int BATCH = 10;
@@ -28,7 +32,7 @@ class ProducerTableTest {
 
   /** Checks and records a batch like the sequencer. The handle is its first sequence. */
   private Decision<String> send(BatchId id, boolean resume) {
-    Decision<String> decision = table.decide(id, resume, Long.MAX_VALUE);
+    Decision<String> decision = table.decide(id, NO_CONTENT, resume, Long.MAX_VALUE);
     if (decision instanceof Decision.Accept<String>) {
       table.accepted(id, handle(id));
     } else if (decision instanceof Decision.Reject<String>) {
@@ -108,10 +112,10 @@ class ProducerTableTest {
     void overlappingBatchIsNotADuplicate() {
       store(0, 10);
       assertRejected(
-          table.decide(new BatchId(PRODUCER, (short) 0, 10, 14), false, Long.MAX_VALUE),
+          table.decide(new BatchId(PRODUCER, (short) 0, 10, 14), NO_CONTENT, false, Long.MAX_VALUE),
           ErrorCode.SEQUENCE_BELOW_WINDOW);
       assertRejected(
-          table.decide(new BatchId(PRODUCER, (short) 0, 10, 24), false, Long.MAX_VALUE),
+          table.decide(new BatchId(PRODUCER, (short) 0, 10, 24), NO_CONTENT, false, Long.MAX_VALUE),
           ErrorCode.SEQUENCE_BELOW_WINDOW);
     }
 
@@ -167,7 +171,7 @@ class ProducerTableTest {
     @Test
     void rejectedFirstBatchBlocksLaterOnes() {
       BatchId first = batch(30);
-      assertAccepted(table.decide(first, true, Long.MAX_VALUE));
+      assertAccepted(table.decide(first, NO_CONTENT, true, Long.MAX_VALUE));
       table.rejected(first); // throttled
       assertRejected(send(batch(40)), ErrorCode.OUT_OF_ORDER_SEQUENCE);
       assertRejected(send(batch(50)), ErrorCode.OUT_OF_ORDER_SEQUENCE);
@@ -196,17 +200,20 @@ class ProducerTableTest {
       ProducerTable<String> small = tableFor(1);
       small.applied(new BatchId(1, (short) 0, 0, 0), 0, 1, 0);
       assertRejected(
-          small.decide(new BatchId(2, (short) 0, 0, 0), false, Long.MAX_VALUE),
+          small.decide(new BatchId(2, (short) 0, 0, 0), NO_CONTENT, false, Long.MAX_VALUE),
           ErrorCode.THROTTLED);
-      assertAccepted(small.decide(new BatchId(1, (short) 0, 1, 1), false, Long.MAX_VALUE));
-      assertAccepted(small.decide(new BatchId(1, (short) 1, 0, 0), false, Long.MAX_VALUE));
+      assertAccepted(
+          small.decide(new BatchId(1, (short) 0, 1, 1), NO_CONTENT, false, Long.MAX_VALUE));
+      assertAccepted(
+          small.decide(new BatchId(1, (short) 1, 0, 0), NO_CONTENT, false, Long.MAX_VALUE));
     }
 
     @Test
     void limitsBlockedProducers() {
       for (long producer = 0; producer < 2L * PendingProducers.MAX_IDLE_PRODUCERS; producer++) {
         BatchId id = new BatchId(producer, (short) 0, 5, 5);
-        assertRejected(table.decide(id, false, Long.MAX_VALUE), ErrorCode.UNKNOWN_PRODUCER);
+        assertRejected(
+            table.decide(id, NO_CONTENT, false, Long.MAX_VALUE), ErrorCode.UNKNOWN_PRODUCER);
         table.rejected(id);
       }
       assertThat(table.pendingCount()).isEqualTo(PendingProducers.MAX_IDLE_PRODUCERS);
@@ -332,7 +339,7 @@ class ProducerTableTest {
       assertThat(table.oldestLogTime()).isEqualTo(1_000);
       assertThat(table.expire(1_000)).isZero();
       assertThat(table.expire(1_001)).isEqualTo(1);
-      assertThat(table.size()).isEqualTo(1);
+      assertThat(table.toImage().size()).isEqualTo(1);
       assertThat(table.oldestLogTime()).isEqualTo(2_000);
     }
 
@@ -371,11 +378,12 @@ class ProducerTableTest {
     ProducerTable<String> restored = tableFor(100_000);
     restored.restore(table.toImage(), 0);
     assertThat(restored.toImage()).isEqualTo(table.toImage());
-    assertThat(restored.decide(batch(0), false, Long.MAX_VALUE))
+    assertThat(restored.decide(batch(0), NO_CONTENT, false, Long.MAX_VALUE))
         .isEqualTo(new Decision.Duplicate<String>(0, 1));
-    assertThat(restored.decide(new BatchId(3, (short) 2, 40, 44), false, Long.MAX_VALUE))
+    assertThat(
+            restored.decide(new BatchId(3, (short) 2, 40, 44), NO_CONTENT, false, Long.MAX_VALUE))
         .isEqualTo(new Decision.Duplicate<String>(10, 6));
-    assertAccepted(restored.decide(batch(10), false, Long.MAX_VALUE));
+    assertAccepted(restored.decide(batch(10), NO_CONTENT, false, Long.MAX_VALUE));
   }
 
   private static ProducerTable<String> tableFor(int producers) {

@@ -213,7 +213,7 @@ final class CompactedLogModel implements KillPoints.Scenario {
       FetchSlice slice =
           log.compactedReader().slice(position, 1 + random.nextInt(30), 1 + random.nextInt(2000));
       if (slice == null) {
-        slice = log.slice(position, Long.MAX_VALUE, 2000);
+        slice = LogFixtures.slice(log, position, Long.MAX_VALUE, 2000);
       }
       assertThat(slice.isEmpty()).as("no batch at offset %d", position).isFalse();
       for (ByteBuffer batch : BatchReader.split(TestBatches.bytesOf(slice))) {

@@ -3,8 +3,6 @@ package io.millrace.broker.replica.lifecycle;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
-import com.alipay.sofa.jraft.entity.PeerId;
-import io.millrace.broker.jraft.PeerIds;
 import io.millrace.broker.log.BatchEntry;
 import io.millrace.broker.log.FsyncPolicy;
 import io.millrace.broker.log.LogConfig;
@@ -13,6 +11,7 @@ import io.millrace.broker.log.PartitionLog;
 import io.millrace.broker.log.TestBatches;
 import io.millrace.broker.log.segment.LogIdentity;
 import io.millrace.broker.log.segment.SegmentName;
+import io.millrace.broker.raft.RaftMember;
 import io.millrace.broker.raft.message.GroupConfiguration;
 import io.millrace.broker.raft.message.StoredHealth;
 import io.millrace.broker.raft.storage.HardStateStore;
@@ -39,7 +38,7 @@ class ReplicaLoaderTest {
   private static final Path RAFT = Path.of("/data/raft");
   private static final Path DIRECTORY = Path.of("/data/topics/t-0");
   private static final String GROUP = "g";
-  private static final PeerId SELF = PeerIds.of(1, 0);
+  private static final RaftMember SELF = new RaftMember(1, 0);
   private static final int ENTRIES = 30;
   private static final ReplicaSpec SPEC =
       new ReplicaSpec(

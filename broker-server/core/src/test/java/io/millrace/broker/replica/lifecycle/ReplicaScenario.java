@@ -2,10 +2,8 @@ package io.millrace.broker.replica.lifecycle;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import com.alipay.sofa.jraft.entity.PeerId;
 import com.google.protobuf.ByteString;
 import io.millrace.broker.io.KillPoints;
-import io.millrace.broker.jraft.PeerIds;
 import io.millrace.broker.log.BatchEntry;
 import io.millrace.broker.log.FsyncPolicy;
 import io.millrace.broker.log.LogConfig;
@@ -13,6 +11,7 @@ import io.millrace.broker.log.LogFailedException;
 import io.millrace.broker.log.PartitionLog;
 import io.millrace.broker.log.TestBatches;
 import io.millrace.broker.log.segment.LogIdentity;
+import io.millrace.broker.raft.RaftMember;
 import io.millrace.broker.raft.message.Checkpoint;
 import io.millrace.broker.raft.message.StoredHealth;
 import io.millrace.broker.raft.storage.CheckpointStore;
@@ -58,7 +57,7 @@ final class ReplicaScenario implements KillPoints.Scenario {
   private static final Path RAFT = Path.of("/data/raft");
   private static final Path DIRECTORY = Path.of("/data/topics/t-0");
   private static final String GROUP = "g";
-  private static final PeerId SELF = PeerIds.of(1, 0);
+  private static final RaftMember SELF = new RaftMember(1, 0);
   private static final int SEGMENT_BYTES = 1500;
 
   private record Vote(long term, String votedFor) {}

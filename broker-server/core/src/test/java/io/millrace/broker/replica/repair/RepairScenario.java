@@ -2,12 +2,10 @@ package io.millrace.broker.replica.repair;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import com.alipay.sofa.jraft.entity.PeerId;
 import com.google.protobuf.ByteString;
 import io.millrace.broker.io.DiskSpace;
 import io.millrace.broker.io.KillPoints;
 import io.millrace.broker.io.RateThrottler;
-import io.millrace.broker.jraft.PeerIds;
 import io.millrace.broker.log.BatchEntry;
 import io.millrace.broker.log.FsyncPolicy;
 import io.millrace.broker.log.LogConfig;
@@ -21,6 +19,7 @@ import io.millrace.broker.log.inspect.LogInspector;
 import io.millrace.broker.log.repair.CorruptLog;
 import io.millrace.broker.log.repair.SegmentRepair;
 import io.millrace.broker.log.segment.LogIdentity;
+import io.millrace.broker.raft.RaftMember;
 import io.millrace.broker.raft.message.Checkpoint;
 import io.millrace.broker.raft.message.ConfigurationAt;
 import io.millrace.broker.raft.message.GroupConfiguration;
@@ -75,7 +74,7 @@ final class RepairScenario implements KillPoints.Scenario {
   private static final Path DIRECTORY = Path.of("/data/topics/t-0");
   private static final LogIdentity IDENTITY = new LogIdentity("cluster-1", new UUID(7, 8), 0);
   private static final LogConfig CONFIG = new LogConfig(FsyncPolicy.ALWAYS, 0, 2000);
-  private static final PeerId SELF = PeerIds.of(1, 0);
+  private static final RaftMember SELF = new RaftMember(1, 0);
   private static final int LEADER = 2;
   private static final int LEADER_TERM = 9;
   private static final int ENTRIES = 60;
@@ -90,7 +89,7 @@ final class RepairScenario implements KillPoints.Scenario {
           IDENTITY,
           CONFIG,
           SELF,
-          List.of(SELF, PeerIds.of(LEADER, 0), PeerIds.of(3, 0)),
+          List.of(SELF, new RaftMember(LEADER, 0), new RaftMember(3, 0)),
           0);
 
   private final Kind kind;
@@ -152,7 +151,7 @@ final class RepairScenario implements KillPoints.Scenario {
                 leaderDisk,
                 group ->
                     new ReplicaSource.Source(
-                        PeerIds.of(LEADER, 0).toString(),
+                        new RaftMember(LEADER, 0).toString(),
                         false,
                         ConfigurationAt.getDefaultInstance(),
                         leader,

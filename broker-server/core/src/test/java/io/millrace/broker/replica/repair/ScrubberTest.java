@@ -3,7 +3,6 @@ package io.millrace.broker.replica.repair;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import io.millrace.broker.io.RateThrottler;
-import io.millrace.broker.jraft.PeerIds;
 import io.millrace.broker.log.BatchEntry;
 import io.millrace.broker.log.FsyncPolicy;
 import io.millrace.broker.log.LogConfig;
@@ -13,6 +12,7 @@ import io.millrace.broker.log.RecoveryHint;
 import io.millrace.broker.log.TestBatches;
 import io.millrace.broker.log.segment.CorruptLogException;
 import io.millrace.broker.log.segment.LogIdentity;
+import io.millrace.broker.raft.RaftMember;
 import io.millrace.broker.raft.storage.HardStateStore;
 import io.millrace.broker.raft.storage.SmallHardState;
 import io.millrace.broker.replica.ReplicaSpec;
@@ -39,7 +39,7 @@ class ScrubberTest {
           Path.of("/data/topics/t-0"),
           new LogIdentity("cluster-1", new UUID(7, 8), 0),
           new LogConfig(FsyncPolicy.ALWAYS, 0, 2000),
-          PeerIds.of(1, 0),
+          new RaftMember(1, 0),
           List.of(),
           0);
 

@@ -8,10 +8,12 @@ import io.millrace.broker.cluster.message.MetadataImage;
 import io.millrace.broker.cluster.message.PartitionImage;
 import io.millrace.broker.cluster.message.RemainingReplica;
 import io.millrace.broker.cluster.message.ReplicaImage;
+import io.millrace.broker.cluster.message.ReplicaName;
 import io.millrace.broker.cluster.message.TargetRole;
 import io.millrace.broker.cluster.message.TopicImage;
 import io.millrace.broker.cluster.metadata.state.ReplicaEntry.Role;
 import io.millrace.broker.common.Uuids;
+import io.millrace.broker.raft.RaftMember;
 import java.util.List;
 import java.util.Objects;
 
@@ -127,7 +129,7 @@ public final class MetadataImages {
     }
     partition.removed().forEach(replica -> image.addRemoved(toImage(replica)));
     if (partition.soleSurvivor() != null) {
-      image.setSoleSurvivor(partition.soleSurvivor().toName());
+      image.setSoleSurvivor(nameOf(partition.soleSurvivor()));
     }
     return image
         .setLastGeneration(partition.lastGeneration())
@@ -223,5 +225,12 @@ public final class MetadataImages {
         image.getRemainingList().stream()
             .map(r -> new DeletedTopic.Remaining(r.getPartition(), of(r.getReplica())))
             .toList());
+  }
+
+  public static ReplicaName nameOf(RaftMember member) {
+    return ReplicaName.newBuilder()
+        .setBroker(member.broker())
+        .setGeneration(member.generation())
+        .build();
   }
 }

@@ -216,6 +216,19 @@ public record MetadataState(
     return requireNonNull(topic(id));
   }
 
+  /**
+   * Returns the topic that a request names.
+   *
+   * @throws RejectedException if the topic does not exist
+   */
+  public TopicEntry requireTopic(String name) {
+    TopicEntry topic = topic(name);
+    if (topic == null) {
+      throw RejectedException.unknownTopic(name);
+    }
+    return topic;
+  }
+
   /** Returns the tombstones of deleted topics, sorted by id. */
   public Collection<DeletedTopic> deleted() {
     return deletedById.values();

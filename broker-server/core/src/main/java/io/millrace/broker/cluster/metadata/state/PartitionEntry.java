@@ -1,5 +1,6 @@
 package io.millrace.broker.cluster.metadata.state;
 
+import io.millrace.broker.raft.RaftMember;
 import java.util.ArrayList;
 import java.util.Comparator;
 import java.util.List;
@@ -117,7 +118,7 @@ public record PartitionEntry(
   public PartitionEntry withOnlyVoter(RaftMember voter) {
     List<ReplicaEntry> copy = new ArrayList<>(replicas);
     copy.replaceAll(r -> r.isLeaving() ? r : r.withRole(ReplicaEntry.Role.LEARNER));
-    copy.replaceAll(r -> RaftMember.of(r).equals(voter) ? r.withRole(ReplicaEntry.Role.VOTER) : r);
+    copy.replaceAll(r -> r.member().equals(voter) ? r.withRole(ReplicaEntry.Role.VOTER) : r);
     return withReplicas(copy);
   }
 

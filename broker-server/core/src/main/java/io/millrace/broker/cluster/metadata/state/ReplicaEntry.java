@@ -1,12 +1,12 @@
 package io.millrace.broker.cluster.metadata.state;
 
+import io.millrace.broker.raft.RaftMember;
 import java.util.UUID;
 
 /**
  * A replica in the target membership of a Raft group.
  *
- * @param generation 0 for an initial voter. Every later replica gets a number that is never reused
- *     within the group, so it cannot be mistaken for an earlier replica on the same broker.
+ * @param generation see {@link RaftMember}
  * @param started whether its directory has been created. If so, a missing directory means data
  *     loss.
  */
@@ -27,6 +27,10 @@ public record ReplicaEntry(
 
   public ReplicaEntry(int broker, UUID incarnation, int generation, boolean started) {
     this(broker, incarnation, generation, started, Role.VOTER);
+  }
+
+  public RaftMember member() {
+    return new RaftMember(broker, generation);
   }
 
   public boolean isLeaving() {

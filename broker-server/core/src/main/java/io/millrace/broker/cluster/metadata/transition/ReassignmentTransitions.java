@@ -11,11 +11,11 @@ import io.millrace.broker.cluster.message.ReplicasLeft;
 import io.millrace.broker.cluster.message.SetTargets;
 import io.millrace.broker.cluster.metadata.state.AcceptedLoss;
 import io.millrace.broker.cluster.metadata.state.BrokerEntry;
+import io.millrace.broker.cluster.metadata.state.MetadataImages;
 import io.millrace.broker.cluster.metadata.state.MetadataState;
 import io.millrace.broker.cluster.metadata.state.MetadataState.Draft;
 import io.millrace.broker.cluster.metadata.state.PartitionEntry;
 import io.millrace.broker.cluster.metadata.state.RaftGroupId;
-import io.millrace.broker.cluster.metadata.state.RaftMember;
 import io.millrace.broker.cluster.metadata.state.ReplicaEntry;
 import io.millrace.broker.cluster.metadata.state.ReplicaEntry.Role;
 import io.millrace.broker.cluster.metadata.state.TopicEntry;
@@ -172,7 +172,7 @@ final class ReassignmentTransitions {
    */
   private static boolean isAtTarget(PartitionEntry raftGroup, ReplicasLeft report) {
     List<ReplicaName> target =
-        raftGroup.voters().stream().map(RaftMember::of).map(RaftMember::toName).toList();
+        raftGroup.voters().stream().map(ReplicaEntry::member).map(MetadataImages::nameOf).toList();
     return raftGroup.leaving().isEmpty() && report.getVotersList().containsAll(target);
   }
 
@@ -205,7 +205,7 @@ final class ReassignmentTransitions {
       draft.index += SKIPPED_BY_RECOVERY;
       draft.skipped += SKIPPED_BY_RECOVERY;
     } else {
-      draft.putRaftGroup(id, recovered.withSoleSurvivor(RaftMember.of(survivor)));
+      draft.putRaftGroup(id, recovered.withSoleSurvivor(survivor.member()));
     }
   }
 

@@ -9,13 +9,15 @@ import com.alipay.sofa.jraft.rpc.RpcRequests.ErrorResponse;
 import com.alipay.sofa.jraft.rpc.RpcRequests.RequestVoteRequest;
 import com.alipay.sofa.jraft.rpc.RpcRequests.RequestVoteResponse;
 import com.google.protobuf.Message;
+import io.millrace.broker.raft.RaftMember;
+import java.lang.reflect.Proxy;
 import java.util.concurrent.CompletableFuture;
 import org.junit.jupiter.api.Test;
 
-class NodeMessagesTest {
+class RaftRequestHandlerTest {
 
-  private static final PeerId PREDECESSOR = PeerIds.of(1, 0);
-  private static final PeerId REPLACEMENT = PeerIds.of(1, 1);
+  private static final PeerId PREDECESSOR = PeerIds.of(new RaftMember(1, 0));
+  private static final PeerId REPLACEMENT = PeerIds.of(new RaftMember(1, 1));
   private static final int CANDIDATE = 2;
 
   private int votes;
@@ -44,22 +46,17 @@ class NodeMessagesTest {
 
   @SuppressWarnings("NullAway") // A vote needs none of the parts that handle entries.
   private Message requestVoteOf(PeerId recipient) {
-    var messages =
-        new NodeMessages(
-            REPLACEMENT,
-            new Node(),
-            null,
-            null,
-            null,
-            (candidate, vote) -> {},
-            (vote, answer) -> {},
-            null,
-            null,
-            null);
+    var observer =
+        (RaftRequestHandler.Observer)
+            Proxy.newProxyInstance(
+                getClass().getClassLoader(),
+                new Class<?>[] {RaftRequestHandler.Observer.class},
+                (proxy, method, arguments) -> null);
+    var messages = new RaftRequestHandler(REPLACEMENT, new Node(), null, null, null, observer);
     var request =
         RequestVoteRequest.newBuilder()
             .setGroupId("g")
-            .setServerId(PeerIds.nameOf(CANDIDATE, 0))
+            .setServerId(new RaftMember(CANDIDATE, 0).toString())
             .setPeerId(recipient.toString())
             .setTerm(5)
             .setLastLogTerm(4)

@@ -20,9 +20,8 @@ import io.millrace.broker.common.Failure;
 import io.millrace.broker.common.Mark;
 import io.millrace.broker.common.Probe;
 import io.millrace.broker.io.DiskSpace;
-import java.util.function.BiConsumer;
+import io.millrace.broker.raft.RaftMember;
 import java.util.function.Consumer;
-import java.util.function.LongConsumer;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -31,43 +30,49 @@ import org.jspecify.annotations.Nullable;
  * <p>A request must name the authenticated broker as its sender and this exact replica as its
  * recipient. The second check keeps a replacement replica from voting as its predecessor. Requests
  * are handled one at a time.
- *
- * @param commits observes the commit index in each AppendEntries request
  */
-public record NodeMessages(
+record RaftRequestHandler(
     PeerId self,
     RaftServerService node,
     AppendEntriesGuard guard,
     InstallSnapshotGuard snapshots,
     DiskSpace diskSpace,
-    CandidateListener candidates,
-    BiConsumer<RequestVoteRequest, RequestVoteResponse> answeredVotes,
-    LongConsumer fsyncUpTo,
-    LongConsumer commits,
-    Runnable onCaughtUp)
+    Observer observer)
     implements RaftMessageHandler {
 
-  /** Observes a request for a vote or pre-vote before the node handles it. */
-  public interface CandidateListener {
-    void requested(int candidateBrokerId, RequestVoteRequest request);
+  /** Follows the valid requests that a replica receives. */
+  interface Observer {
+    /** Called before the node handles a request for a vote or pre-vote. */
+    void voteRequested(int candidate, RequestVoteRequest request);
+
+    void voteAnswered(int candidate, RequestVoteRequest request, boolean granted);
+
+    /** See {@link RaftMessageHandler#requireFsyncUpTo}. */
+    void requireFsyncUpTo(long index);
+
+    /** Called for each AppendEntries request, before the node handles it. */
+    void commitIndexReceived(long commitIndex);
+
+    /** The log now reaches the commit index of a request. */
+    void caughtUp();
   }
 
   @Override
   public void handle(int sender, Message request, Consumer<Message> responder) {
     if (request instanceof AppendEntriesRequest append) {
       if (accepts(sender, append.getServerId(), append.getPeerId(), responder)) {
-        commits.accept(append.getCommittedIndex());
+        observer.commitIndexReceived(append.getCommittedIndex());
         append(append, reportingSuccess(append, responder));
       }
     } else if (request instanceof RequestVoteRequest vote) {
       if (accepts(sender, vote.getServerId(), vote.getPeerId(), responder)) {
-        candidates.requested(sender, vote);
+        observer.voteRequested(sender, vote);
         Message response =
             vote.getPreVote()
                 ? node.handlePreVoteRequest(vote)
                 : node.handleRequestVoteRequest(vote);
         if (response instanceof RequestVoteResponse answer) {
-          answeredVotes.accept(vote, answer);
+          observer.voteAnswered(sender, vote, answer.getGranted());
           if (answer.getGranted() && !vote.getPreVote()) {
             Probe.mark(Mark.VOTE);
             Probe.current()
@@ -95,7 +100,7 @@ public record NodeMessages(
 
   @Override
   public void requireFsyncUpTo(long index) {
-    fsyncUpTo.accept(index);
+    observer.requireFsyncUpTo(index);
   }
 
   /**
@@ -113,7 +118,7 @@ public record NodeMessages(
           Probe.current().acknowledges(request.getGroupId(), request.getPeerId(), lastIndex, term);
         }
         if (lastIndex >= request.getCommittedIndex()) {
-          onCaughtUp.run();
+          observer.caughtUp();
         }
       }
       responder.accept(response);
@@ -154,7 +159,7 @@ public record NodeMessages(
   }
 
   private static boolean isBroker(PeerId peer, int brokerId) {
-    return peer.getEndpoint().equals(PeerIds.of(brokerId, 0).getEndpoint());
+    return peer.getEndpoint().equals(PeerIds.of(new RaftMember(brokerId, 0)).getEndpoint());
   }
 
   private static RpcRequestClosure closure(Consumer<Message> responder, Message defaultResponse) {

@@ -1,0 +1,123 @@
+package io.millrace.broker.jraft;
+
+import com.alipay.sofa.jraft.entity.LogId;
+import com.alipay.sofa.jraft.rpc.RpcRequests.RequestVoteRequest;
+import io.millrace.broker.log.PartitionLog;
+import io.millrace.broker.peer.LagMonitor;
+import io.millrace.broker.replica.RaftNode;
+import io.millrace.broker.replica.Replica;
+import io.millrace.jraft.NodeHooks;
+import io.millrace.jraft.RaftTimers;
+import io.millrace.protocol.message.ElectionStep.Kind;
+
+/**
+ * A running replica as the transport and the timers see it. They ask it about the log, and tell it
+ * about the requests that they pass to JRaft. Thread-safe.
+ */
+final class ReplicaView
+    implements AppendEntriesGuard.Applied,
+        InstallSnapshotGuard.Log,
+        RaftRequestHandler.Observer,
+        RaftTimers.Campaigns {
+
+  final JRaftNode node;
+  final Replica replica;
+  final RaftNode.Listener listener;
+  private final PartitionLog log;
+  private final LagMonitor.ReplicaLag lag;
+
+  ReplicaView(JRaftNode node, Replica replica, RaftNode.Listener listener) {
+    this.node = node;
+    this.replica = replica;
+    this.listener = listener;
+    this.log = replica.log();
+    this.lag = node.context.network().lag().newReplica();
+  }
+
+  @Override
+  public boolean has(long index, long term) {
+    // Only committed entries are removed from the start of the log.
+    return index < log.firstIndex() || log.termAt(index) == term;
+  }
+
+  @Override
+  public void tooFarBehind(String reason) {
+    replica.failure().tooFarBehind(reason);
+  }
+
+  @Override
+  public long appliedIndex() {
+    return node.impl.getLastAppliedLogIndex();
+  }
+
+  @Override
+  public long termAt(long index) {
+    return log.termAt(index);
+  }
+
+  @Override
+  public long newestTermAt(long index) {
+    return NodeHooks.termAt(node.impl, index);
+  }
+
+  @Override
+  public long currentTerm() {
+    return node.term();
+  }
+
+  @Override
+  public void requireFsyncUpTo(long index) {
+    log.requireFsyncUpTo(index);
+  }
+
+  @Override
+  public void commitIndexReceived(long commitIndex) {
+    lag.observe(log.lastIndex(), commitIndex);
+  }
+
+  @Override
+  public void caughtUp() {
+    listener.caughtUp();
+  }
+
+  @Override
+  public void began() {
+    replica.electionPolicy().campaignBegan();
+  }
+
+  @Override
+  public long voteTimeoutMillis() {
+    return replica.electionPolicy().voteTimeoutMillis();
+  }
+
+  @Override
+  public void voteRequested(int candidate, RequestVoteRequest request) {
+    if (request.getPreVote()) {
+      node.quiescentFollowers.campaigned(request.getGroupId());
+      replica.electionPolicy().preVoteRequested(candidate, request.getTerm());
+    } else {
+      replica.electionPolicy().voteRequested(candidate, request.getTerm());
+    }
+  }
+
+  @Override
+  public void voteAnswered(int candidate, RequestVoteRequest request, boolean granted) {
+    Kind kind = request.getPreVote() ? Kind.ANSWERED_PRE_VOTE : Kind.ANSWERED_VOTE;
+    replica.elections().add(kind, request.getTerm(), candidate, granted ? "" : whyNot(request));
+  }
+
+  /** JRaft gives no reason for a rejection, so this names a rule that forbids the vote. */
+  private String whyNot(RequestVoteRequest request) {
+    LogId candidateLog = new LogId(request.getLastLogIndex(), request.getLastLogTerm());
+    int votedFor = PeerIds.brokerOf(node.hardState.getVotedFor());
+    if (node.term() > request.getTerm()) {
+      return "it is already in term " + node.term();
+    } else if (NodeHooks.lastLogId(node.impl).compareTo(candidateLog) > 0) {
+      return "its own log is more up to date";
+    } else if (!request.getPreVote() && votedFor != 0) {
+      return "it has already voted for broker " + votedFor;
+    }
+    int leader = replica.leader();
+    return request.getPreVote() && leader != 0 ? "the leader is still broker " + leader : "unknown";
+  }
+}
