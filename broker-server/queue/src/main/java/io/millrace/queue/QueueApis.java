@@ -2,18 +2,23 @@ package io.millrace.queue;
 
 import static java.util.Objects.requireNonNull;
 
+import com.google.protobuf.Message;
+import com.google.protobuf.Parser;
 import io.millrace.broker.api.Connection;
 import io.millrace.broker.api.MetadataApis;
 import io.millrace.broker.api.RequestContext;
+import io.millrace.broker.api.RequestHandler;
 import io.millrace.broker.api.Responder;
 import io.millrace.broker.api.Routes;
 import io.millrace.broker.cluster.Deadlines;
+import io.millrace.broker.cluster.message.MetadataCommand;
 import io.millrace.broker.cluster.metadata.MetadataCommands;
 import io.millrace.broker.cluster.metadata.MetadataLimits;
 import io.millrace.broker.cluster.metadata.state.MetadataResults;
 import io.millrace.broker.cluster.metadata.state.MetadataState;
 import io.millrace.broker.cluster.metadata.state.TopicSettingsRules;
 import io.millrace.broker.common.EventLog;
+import io.millrace.broker.common.Futures;
 import io.millrace.broker.common.Platform;
 import io.millrace.broker.common.RejectedException;
 import io.millrace.broker.common.Status;
@@ -36,9 +41,11 @@ import io.millrace.protocol.message.QueueListRequest;
 import io.millrace.protocol.message.QueueListResponse;
 import io.millrace.protocol.message.QueuePriority;
 import io.millrace.protocol.message.QueuePurgeRequest;
+import io.millrace.protocol.message.QueuePurgeResponse;
 import io.millrace.protocol.message.QueueReceiveRequest;
 import io.millrace.protocol.message.QueueResetRequest;
 import io.millrace.protocol.message.QueueResolveRequest;
+import io.millrace.protocol.message.QueueResolveResponse;
 import io.millrace.protocol.message.QueueSettleRequest;
 import io.millrace.protocol.message.QueueSettleResponse;
 import io.millrace.protocol.message.QueueWhereRequest;
@@ -62,11 +69,9 @@ import java.nio.ByteBuffer;
 import java.util.ArrayList;
 import java.util.Iterator;
 import java.util.List;
-import java.util.Map;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.BooleanSupplier;
 import java.util.function.Function;
-import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -86,37 +91,25 @@ public record QueueApis(
   private static final int RETRY_MILLIS = 100;
 
   public void register(Routes routes) {
-    routes.add(ApiKind.QUEUE_CREATE, this::create);
-    routes.add(ApiKind.QUEUE_ALTER, this::alter);
-    routes.add(ApiKind.QUEUE_DELETE, this::delete);
+    routes.add(ApiKind.QUEUE_CREATE, handler(QueueCreateRequest.parser(), this::create));
+    routes.add(ApiKind.QUEUE_ALTER, handler(QueueAlterRequest.parser(), this::alter));
+    routes.add(ApiKind.QUEUE_DELETE, handler(QueueDeleteRequest.parser(), this::delete));
     routes.add(ApiKind.QUEUE_LIST, this::list);
     routes.add(ApiKind.QUEUE_RECEIVE, this::receive);
     routes.add(ApiKind.QUEUE_SETTLE, this::settle);
-    routes.add(ApiKind.QUEUE_DESCRIBE, this::describe);
-    routes.add(ApiKind.QUEUE_WHERE, this::where);
-    routes.add(ApiKind.QUEUE_PURGE, this::purge);
-    routes.add(ApiKind.QUEUE_RESET, this::reset);
-    routes.add(ApiKind.QUEUE_RESOLVE, this::resolve);
+    routes.add(ApiKind.QUEUE_DESCRIBE, handler(QueueDescribeRequest.parser(), this::describe));
+    routes.add(ApiKind.QUEUE_WHERE, handler(QueueWhereRequest.parser(), this::where));
+    routes.add(ApiKind.QUEUE_PURGE, handler(QueuePurgeRequest.parser(), this::purge));
+    routes.add(ApiKind.QUEUE_RESET, handler(QueueResetRequest.parser(), this::reset));
+    routes.add(ApiKind.QUEUE_RESOLVE, handler(QueueResolveRequest.parser(), this::resolve));
     routes.add(ApiKind.DEAD_LETTER, this::deadLetter);
   }
 
-  /** Returns the definitions of all queues by name. */
-  public static Map<String, QueueInfo> definitions(MetadataState state) {
-    return Queues.of(state).byName();
-  }
-
-  /** Returns the queues of a share group, sorted by name. */
-  public static Stream<QueueInfo> queuesOf(MetadataState state, String group) {
-    return Queues.of(state).ofGroup(group);
-  }
-
-  /** Returns a share group's queue on a topic, or null. */
-  public static @Nullable QueueInfo queueOf(MetadataState state, String group, String topic) {
-    return Queues.of(state).find(group, topic);
-  }
-
-  private void create(RequestContext request, Responder responder) {
-    responder.respondWhenDone(create(request.header(QueueCreateRequest.parser())));
+  /** Returns a handler that passes the header to an operation, and responds with its result. */
+  private static <Q extends Message> RequestHandler handler(
+      Parser<Q> parser, Function<Q, CompletableFuture<? extends Message>> operation) {
+    return (request, responder) ->
+        responder.respondWhenDone(operation.apply(request.header(parser)));
   }
 
   /**
@@ -171,34 +164,24 @@ public record QueueApis(
             });
   }
 
-  private void alter(RequestContext request, Responder responder) {
-    responder.respondWhenDone(alter(request.header(QueueAlterRequest.parser())));
-  }
-
   /** Changes a queue's settings. Errors are reported as by {@link #create(QueueCreateRequest)}. */
   public CompletableFuture<BareResponse> alter(QueueAlterRequest header) {
     QueueInfo queue = queue(header.getContext().getMetadataIndex(), header.getQueue(), 0);
     QueueDefinitions.preview(queue, header.getChanges());
-    return service
-        .metadata
-        .submit(
-            Queues.alterCommand(queue, header.getChanges()),
-            Deadlines.millisFor(header.getContext()))
-        .thenApply(
-            result ->
-                BareResponse.newBuilder().setContext(MetadataResults.toContext(result)).build());
-  }
-
-  private void delete(RequestContext request, Responder responder) {
-    responder.respondWhenDone(delete(request.header(QueueDeleteRequest.parser())));
+    return submit(
+        Queues.alterCommand(queue, header.getChanges()), Deadlines.millisFor(header.getContext()));
   }
 
   /** Deletes a queue, and keeps its topics. */
   public CompletableFuture<BareResponse> delete(QueueDeleteRequest header) {
     QueueInfo queue = queue(header.getContext().getMetadataIndex(), header.getQueue(), 0);
+    return submit(Queues.deleteCommand(queue), Deadlines.millisFor(header.getContext()));
+  }
+
+  private CompletableFuture<BareResponse> submit(MetadataCommand command, long timeout) {
     return service
         .metadata
-        .submit(Queues.deleteCommand(queue), Deadlines.millisFor(header.getContext()))
+        .submit(command, timeout)
         .thenApply(
             result ->
                 BareResponse.newBuilder().setContext(MetadataResults.toContext(result)).build());
@@ -385,9 +368,7 @@ public record QueueApis(
   }
 
   private CompletableFuture<List<Status>> settleAll(QueueInfo queue, List<Settlement> settlements) {
-    var results = settlements.stream().map(each -> settle(queue, each)).toList();
-    return CompletableFuture.allOf(results.toArray(CompletableFuture<?>[]::new))
-        .thenApply(done -> results.stream().map(CompletableFuture::join).toList());
+    return Futures.inOrder(settlements.stream().map(each -> settle(queue, each)).toList());
   }
 
   private CompletableFuture<Status> settle(QueueInfo queue, Settlement settlement) {
@@ -454,10 +435,6 @@ public record QueueApis(
         QueueDefinitions.MAX_LEASE_MILLIS);
   }
 
-  private void describe(RequestContext request, Responder responder) {
-    responder.respondWhenDone(describe(request.header(QueueDescribeRequest.parser())));
-  }
-
   /** Describes a queue in a partition that this broker leads. */
   public CompletableFuture<QueueDescribeResponse> describe(QueueDescribeRequest header) {
     QueueInfo queue = queue(header.getContext().getMetadataIndex(), header.getQueue(), 0);
@@ -466,26 +443,19 @@ public record QueueApis(
         queue, header.getPartition(), dispatcher -> dispatcher.describe(header.getMaxWaiting()));
   }
 
-  private void where(RequestContext request, Responder responder) {
-    var header = request.header(QueueWhereRequest.parser());
+  private CompletableFuture<QueueWhereResponse> where(QueueWhereRequest header) {
     QueueInfo queue = queue(header.getContext().getMetadataIndex(), header.getQueue(), 0);
     checkRange("the offset", header.getOffset(), 0, Long.MAX_VALUE);
-    responder.respondWhenDone(
-        call(queue, header.getPartition(), dispatcher -> dispatcher.where(header.getOffset()))
-            .thenApply(info -> QueueWhereResponse.newBuilder().setRecord(info).build()));
+    return call(queue, header.getPartition(), dispatcher -> dispatcher.where(header.getOffset()))
+        .thenApply(info -> QueueWhereResponse.newBuilder().setRecord(info).build());
   }
 
-  private void purge(RequestContext request, Responder responder) {
-    var header = request.header(QueuePurgeRequest.parser());
+  private CompletableFuture<QueuePurgeResponse> purge(QueuePurgeRequest header) {
     QueueInfo queue = queue(header.getContext().getMetadataIndex(), header.getQueue(), 0);
     int partition = header.getPartition();
     var response = change(queue, partition, Dispatcher::purge);
     response.thenAccept(done -> audit("Purged " + done.getPurged() + " records", queue, partition));
-    responder.respondWhenDone(response);
-  }
-
-  private void reset(RequestContext request, Responder responder) {
-    responder.respondWhenDone(reset(request.header(QueueResetRequest.parser())));
+    return response;
   }
 
   /** Makes a queue start again at an offset, in a partition that this broker leads. */
@@ -497,8 +467,7 @@ public record QueueApis(
     return response;
   }
 
-  private void resolve(RequestContext request, Responder responder) {
-    var header = request.header(QueueResolveRequest.parser());
+  private CompletableFuture<QueueResolveResponse> resolve(QueueResolveRequest header) {
     QueueInfo queue = queue(header.getContext().getMetadataIndex(), header.getQueue(), 0);
     var response =
         change(
@@ -507,7 +476,7 @@ public record QueueApis(
             dispatcher -> dispatcher.resolve(header.getOffset(), header.getSkip()));
     String action = (header.getSkip() ? "Skipped" : "Retried") + " offset " + header.getOffset();
     response.thenRun(() -> audit(action, queue, header.getPartition()));
-    responder.respondWhenDone(response);
+    return response;
   }
 
   private void audit(String action, QueueInfo queue, int partition) {

@@ -11,6 +11,7 @@ import io.millrace.http.server.HttpException;
 import io.millrace.inspect.ClusterHealth;
 import io.millrace.inspect.ClusterOperations;
 import io.millrace.inspect.RaftGroupView;
+import io.millrace.protocol.message.BrokerStatusResponse;
 import io.millrace.protocol.message.CleanupPolicy;
 import io.millrace.protocol.message.FsyncPolicy;
 import io.millrace.protocol.message.ReplicaRole;
@@ -166,21 +167,17 @@ final class ClusterApi {
    */
   List<Elections.History> history(String topic, int partition) throws InterruptedException {
     RaftGroupView group = find(topic, partition);
-    Map<Integer, CompletableFuture<List<ReplicaStatus>>> calls = new TreeMap<>();
+    Map<Integer, CompletableFuture<BrokerStatusResponse>> calls = new TreeMap<>();
     for (int broker : group.brokers()) {
-      group
-          .replica(broker)
-          .map(replica -> ClusterOperations.of(admin).replicaHistory(broker, replica.getGroup()))
-          .map(
-              call ->
-                  call.handle(
-                      (status, failure) ->
-                          failure == null ? status.getReplicasList() : List.<ReplicaStatus>of()))
-          .ifPresent(call -> calls.put(broker, call));
+      Optional<ReplicaStatus> replica = group.replica(broker);
+      if (replica.isPresent()) {
+        var call = ClusterOperations.of(admin).replicaHistory(broker, replica.get().getGroup());
+        calls.put(broker, call.exceptionally(down -> BrokerStatusResponse.getDefaultInstance()));
+      }
     }
     List<Elections.History> histories = new ArrayList<>();
     for (var call : calls.entrySet()) {
-      for (ReplicaStatus replica : Calls.await(call.getValue())) {
+      for (ReplicaStatus replica : Calls.await(call.getValue()).getReplicasList()) {
         histories.add(Elections.history(call.getKey(), replica, group.isMetadata()));
       }
     }

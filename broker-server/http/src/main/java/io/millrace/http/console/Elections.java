@@ -6,6 +6,7 @@ import io.millrace.inspect.RaftGroupView;
 import io.millrace.protocol.message.ElectionStep;
 import io.millrace.protocol.message.ReplicaRole;
 import io.millrace.protocol.message.ReplicaStatus;
+import java.util.ArrayList;
 import java.util.Comparator;
 import java.util.List;
 import java.util.Map;
@@ -35,15 +36,12 @@ final class Elections {
   private Elections() {}
 
   static History history(int broker, ReplicaStatus replica, boolean indexes) {
-    return new History(
-        broker,
-        replica.getTermsList().stream()
-            .map(
-                each ->
-                    new Term(
-                        each.getTerm(), indexes ? each.getFirstIndex() : each.getFirstOffset()))
-            .toList(),
-        replica.getElectionsList().stream().map(step -> step(broker, step)).toList());
+    List<Term> terms = new ArrayList<>();
+    for (var each : replica.getTermsList()) {
+      terms.add(new Term(each.getTerm(), indexes ? each.getFirstIndex() : each.getFirstOffset()));
+    }
+    List<Step> steps = replica.getElectionsList().stream().map(step -> step(broker, step)).toList();
+    return new History(broker, terms, steps);
   }
 
   private static Step step(int broker, ElectionStep step) {

@@ -15,6 +15,7 @@ import io.millrace.kafka.protocol.ApiTable;
 import io.millrace.kafka.protocol.Caller;
 import io.millrace.kafka.protocol.CloseConnectionException;
 import io.millrace.kafka.protocol.HashTables;
+import io.millrace.kafka.protocol.Ids;
 import io.millrace.kafka.protocol.KafkaRequest;
 import java.util.ArrayList;
 import java.util.HashMap;
@@ -225,7 +226,7 @@ public record ClusterApis(BrokerServices broker, TopicApis topics) {
 
   private MetadataResponseTopic describe(TopicEntry topic, Set<Integer> live) {
     var result =
-        new MetadataResponseTopic().setName(topic.name()).setTopicId(TopicApis.idOf(topic));
+        new MetadataResponseTopic().setName(topic.name()).setTopicId(Ids.toKafka(topic.id()));
     for (int number = 0; number < topic.settings().getPartitions(); number++) {
       LeaderDirectory.Leader leader = broker.leaders().leader(topic.id(), number);
       List<Integer> replicas = ReplicaApis.brokersOf(requireNonNull(topic.partition(number)));

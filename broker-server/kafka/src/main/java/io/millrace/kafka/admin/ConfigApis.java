@@ -158,7 +158,6 @@ public record ConfigApis(
 
   private CompletableFuture<AlterConfigsResponseData> alterConfigs(
       KafkaRequest<AlterConfigsRequestData> request) {
-    var response = new AlterConfigsResponseData();
     return Changes.all(
             broker,
             request.data().resources(),
@@ -166,15 +165,12 @@ public record ConfigApis(
             Errors.INVALID_CONFIG,
             item -> replace(request.caller(), item, request.data().validateOnly()),
             (item, error) ->
-                response
-                    .responses()
-                    .add(
-                        new AlterConfigsResponseData.AlterConfigsResourceResponse()
-                            .setResourceType(item.resourceType())
-                            .setResourceName(item.resourceName())
-                            .setErrorCode(error.error().code())
-                            .setErrorMessage(error.message())))
-        .thenApply(done -> response);
+                new AlterConfigsResponseData.AlterConfigsResourceResponse()
+                    .setResourceType(item.resourceType())
+                    .setResourceName(item.resourceName())
+                    .setErrorCode(error.error().code())
+                    .setErrorMessage(error.message()))
+        .thenApply(new AlterConfigsResponseData()::setResponses);
   }
 
   /** AlterConfigs resets every config that the request leaves out. */
@@ -192,7 +188,6 @@ public record ConfigApis(
 
   private CompletableFuture<IncrementalAlterConfigsResponseData> alterIncrementally(
       KafkaRequest<IncrementalAlterConfigsRequestData> request) {
-    var response = new IncrementalAlterConfigsResponseData();
     return Changes.all(
             broker,
             request.data().resources(),
@@ -200,15 +195,12 @@ public record ConfigApis(
             Errors.INVALID_CONFIG,
             item -> update(request.caller(), item, request.data().validateOnly()),
             (item, error) ->
-                response
-                    .responses()
-                    .add(
-                        new IncrementalAlterConfigsResponseData.AlterConfigsResourceResponse()
-                            .setResourceType(item.resourceType())
-                            .setResourceName(item.resourceName())
-                            .setErrorCode(error.error().code())
-                            .setErrorMessage(error.message())))
-        .thenApply(done -> response);
+                new IncrementalAlterConfigsResponseData.AlterConfigsResourceResponse()
+                    .setResourceType(item.resourceType())
+                    .setResourceName(item.resourceName())
+                    .setErrorCode(error.error().code())
+                    .setErrorMessage(error.message()))
+        .thenApply(new IncrementalAlterConfigsResponseData()::setResponses);
   }
 
   private CompletableFuture<ResponseContext> update(
@@ -301,16 +293,15 @@ public record ConfigApis(
             ConfigResource.Type.GROUP, DynamicConfigs.of(state).groups());
     List<Byte> wanted = request.data().resourceTypes();
     var response = new ListConfigResourcesResponseData();
-    names.forEach(
-        (type, ofType) -> {
-          if (wanted.isEmpty() || wanted.contains(type.id())) {
-            ofType
-                .map(
-                    name ->
-                        new ListConfigResourcesResponseData.ConfigResource().setResourceName(name))
-                .forEach(each -> response.configResources().add(each.setResourceType(type.id())));
-          }
-        });
+    for (var ofType : names.entrySet()) {
+      byte type = ofType.getKey().id();
+      if (wanted.isEmpty() || wanted.contains(type)) {
+        for (String name : ofType.getValue().toList()) {
+          var resource = new ListConfigResourcesResponseData.ConfigResource().setResourceName(name);
+          response.configResources().add(resource.setResourceType(type));
+        }
+      }
+    }
     return CompletableFuture.completedFuture(response);
   }
 }

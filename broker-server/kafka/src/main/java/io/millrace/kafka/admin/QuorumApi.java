@@ -6,6 +6,7 @@ import static java.util.concurrent.CompletableFuture.completedFuture;
 import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.millrace.auth.Permission;
 import io.millrace.broker.BrokerServices;
+import io.millrace.broker.cluster.metadata.state.BrokerEntry;
 import io.millrace.broker.cluster.metadata.state.MetadataState;
 import io.millrace.broker.cluster.metadata.state.RaftGroupId;
 import io.millrace.broker.common.Futures;
@@ -22,9 +23,9 @@ import io.millrace.protocol.message.ReplicaStatus;
 import java.util.Comparator;
 import java.util.List;
 import java.util.Map;
+import java.util.TreeMap;
 import java.util.TreeSet;
 import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.ConcurrentSkipListMap;
 import org.apache.kafka.common.message.DescribeQuorumRequestData;
 import org.apache.kafka.common.message.DescribeQuorumResponseData;
 import org.apache.kafka.common.protocol.ApiKeys;
@@ -59,24 +60,18 @@ public final class QuorumApi {
   private CompletableFuture<DescribeQuorumResponseData> describeQuorum(
       KafkaRequest<DescribeQuorumRequestData> request) {
     request.caller().require(Permission.CLUSTER_DESCRIBE, "");
-    return collect()
-        .thenApply(this::describe)
-        .thenApply(
-            quorum ->
-                new DescribeQuorumResponseData.TopicData()
-                    .setTopicName(KAFKA_NAME)
-                    .setPartitions(List.of(quorum)))
-        .thenApply(topic -> new DescribeQuorumResponseData().setTopics(List.of(topic)))
-        .thenApply(
-            response ->
-                request.version() < FIRST_VERSION_WITH_NODES
-                    ? response
-                    : withNodes(response, request));
+    return collect().thenApply(replicas -> toResponse(request, describe(replicas)));
   }
 
-  /** Adds the voters, with the addresses at which this client reaches them. */
-  private DescribeQuorumResponseData withNodes(
-      DescribeQuorumResponseData response, KafkaRequest<?> request) {
+  /** Newer versions list the voters, with the addresses at which this client reaches them. */
+  private DescribeQuorumResponseData toResponse(
+      KafkaRequest<?> request, DescribeQuorumResponseData.PartitionData quorum) {
+    var topic = new DescribeQuorumResponseData.TopicData().setTopicName(KAFKA_NAME);
+    topic.partitions().add(quorum);
+    var response = new DescribeQuorumResponseData().setTopics(List.of(topic));
+    if (request.version() < FIRST_VERSION_WITH_NODES) {
+      return response;
+    }
     MetadataState state = broker.metadata().state();
     for (int id : new TreeSet<>(requireNonNull(state.metadataGroup()).voterBrokers())) {
       var node = new DescribeQuorumResponseData.Node().setNodeId(id);
@@ -98,16 +93,11 @@ public final class QuorumApi {
    */
   private synchronized CompletableFuture<Map<Integer, ReplicaStatus>> collect() {
     if (collection.isDone()) {
-      Map<Integer, ReplicaStatus> replicas = new ConcurrentSkipListMap<>();
-      collection =
-          Futures.inOrder(
-                  broker.metadata().state().brokers().stream()
-                      .map(
-                          each ->
-                              replicasOf(each.id())
-                                  .thenApply(all -> replicas.put(each.id(), metadataReplica(all))))
-                      .toList())
-              .thenApply(done -> replicas);
+      Map<Integer, CompletableFuture<ReplicaStatus>> replicas = new TreeMap<>();
+      for (BrokerEntry each : broker.metadata().state().brokers()) {
+        replicas.put(each.id(), replicasOf(each.id()).thenApply(QuorumApi::metadataReplica));
+      }
+      collection = Futures.byKey(replicas);
     }
     return collection;
   }

@@ -184,14 +184,11 @@ public record ReplicaApis(BrokerServices broker) {
     request.caller().require(Permission.CLUSTER_DESCRIBE, "");
     Set<TopicPartition> named = new TreeSet<>(Partitions.BY_NAME);
     if (request.data().topics() != null) {
-      request
-          .data()
-          .topics()
-          .forEach(
-              topic ->
-                  topic
-                      .partitionIndexes()
-                      .forEach(number -> named.add(new TopicPartition(topic.name(), number))));
+      for (var topic : request.data().topics()) {
+        for (int number : topic.partitionIndexes()) {
+          named.add(new TopicPartition(topic.name(), number));
+        }
+      }
     }
     var response = new ListPartitionReassignmentsResponseData().setErrorMessage(null);
     for (TopicEntry topic : broker.metadata().state().topics()) {
@@ -231,15 +228,10 @@ public record ReplicaApis(BrokerServices broker) {
     MetadataState state = broker.metadata().state();
     Map<String, Set<Integer>> wanted = new LinkedHashMap<>();
     if (data.topicPartitions() == null) {
-      state
-          .topics()
-          .forEach(
-              topic ->
-                  wanted.put(
-                      topic.name(),
-                      IntStream.range(0, topic.partitions().size())
-                          .boxed()
-                          .collect(Collectors.toSet())));
+      for (TopicEntry topic : state.topics()) {
+        IntStream numbers = IntStream.range(0, topic.partitions().size());
+        wanted.put(topic.name(), numbers.boxed().collect(Collectors.toSet()));
+      }
     } else {
       data.topicPartitions()
           .forEach(topic -> wanted.put(topic.topic(), new LinkedHashSet<>(topic.partitions())));

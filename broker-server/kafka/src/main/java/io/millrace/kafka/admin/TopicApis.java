@@ -91,7 +91,6 @@ public record TopicApis(BrokerServices broker, BrokerConfigs brokerConfigs) {
   private CompletableFuture<CreateTopicsResponseData> createTopics(
       KafkaRequest<CreateTopicsRequestData> request) {
     var response = new CreateTopicsResponseData();
-    List<CreatableTopicResult> results = new ArrayList<>();
     return Changes.all(
             broker,
             request.data().topics(),
@@ -103,8 +102,8 @@ public record TopicApis(BrokerServices broker, BrokerConfigs brokerConfigs) {
                     topic,
                     request.data().validateOnly(),
                     request.data().timeoutMs()),
-            (topic, error) -> results.add(toResult(topic, error)))
-        .thenRun(() -> HashTables.fill(response.topics(), results))
+            this::toResult)
+        .thenAccept(results -> HashTables.fill(response.topics(), results))
         .thenApply(done -> response);
   }
 
@@ -241,7 +240,7 @@ public record TopicApis(BrokerServices broker, BrokerConfigs brokerConfigs) {
                   .setConfigSource(configs.layersWith(name).get(0).source().id()));
     }
     return result
-        .setTopicId(created == null ? Uuid.ZERO_UUID : idOf(created))
+        .setTopicId(created == null ? Uuid.ZERO_UUID : Ids.toKafka(created.id()))
         .setNumPartitions(settings.getPartitions())
         .setReplicationFactor((short) settings.getReplicas());
   }
@@ -251,7 +250,6 @@ public record TopicApis(BrokerServices broker, BrokerConfigs brokerConfigs) {
     List<DeleteTopicState> topics = new ArrayList<>(request.data().topics());
     request.data().topicNames().forEach(name -> topics.add(new DeleteTopicState().setName(name)));
     var response = new DeleteTopicsResponseData();
-    List<DeletableTopicResult> results = new ArrayList<>();
     return Changes.all(
             broker,
             topics,
@@ -259,13 +257,12 @@ public record TopicApis(BrokerServices broker, BrokerConfigs brokerConfigs) {
             Errors.INVALID_REQUEST,
             topic -> delete(request.caller(), topic, request.data().timeoutMs()),
             (topic, error) ->
-                results.add(
-                    new DeletableTopicResult()
-                        .setName(topic.name())
-                        .setTopicId(topic.topicId())
-                        .setErrorCode(error.error().code())
-                        .setErrorMessage(error.message())))
-        .thenRun(() -> HashTables.fill(response.responses(), results))
+                new DeletableTopicResult()
+                    .setName(topic.name())
+                    .setTopicId(topic.topicId())
+                    .setErrorCode(error.error().code())
+                    .setErrorMessage(error.message()))
+        .thenAccept(results -> HashTables.fill(response.responses(), results))
         .thenApply(done -> response);
   }
 
@@ -297,7 +294,6 @@ public record TopicApis(BrokerServices broker, BrokerConfigs brokerConfigs) {
 
   private CompletableFuture<CreatePartitionsResponseData> createPartitions(
       KafkaRequest<CreatePartitionsRequestData> request) {
-    var response = new CreatePartitionsResponseData();
     return Changes.all(
             broker,
             request.data().topics(),
@@ -305,14 +301,11 @@ public record TopicApis(BrokerServices broker, BrokerConfigs brokerConfigs) {
             Errors.POLICY_VIOLATION,
             topic -> grow(request.caller(), topic, request.data()),
             (topic, error) ->
-                response
-                    .results()
-                    .add(
-                        new CreatePartitionsTopicResult()
-                            .setName(topic.name())
-                            .setErrorCode(error.error().code())
-                            .setErrorMessage(error.message())))
-        .thenApply(done -> response);
+                new CreatePartitionsTopicResult()
+                    .setName(topic.name())
+                    .setErrorCode(error.error().code())
+                    .setErrorMessage(error.message()))
+        .thenApply(new CreatePartitionsResponseData()::setResults);
   }
 
   private CompletableFuture<ResponseContext> grow(
@@ -352,9 +345,7 @@ public record TopicApis(BrokerServices broker, BrokerConfigs brokerConfigs) {
       boolean validateOnly,
       int timeoutMillis) {
     if (validateOnly) {
-      TopicChanges resolved =
-          TopicSettingsRules.withDefaults(
-              topic.overrides(), changes, brokerConfigs.topicDefaults());
+      TopicChanges resolved = broker.metadata().resolveResets(topic, changes);
       TopicSettingsRules.checkChanges(topic.overrides(), resolved);
       return broker
           .metadata()
@@ -391,9 +382,5 @@ public record TopicApis(BrokerServices broker, BrokerConfigs brokerConfigs) {
       throw Errors.UNKNOWN_TOPIC_OR_PARTITION.exception();
     }
     return topic;
-  }
-
-  static Uuid idOf(TopicEntry topic) {
-    return Ids.toKafka(topic.id());
   }
 }

@@ -105,15 +105,12 @@ public record UserApis(BrokerServices broker, AuthApis auth) {
       KafkaRequest<AlterUserScramCredentialsRequestData> request) {
     request.caller().require(Permission.CLUSTER_ALTER, "");
     List<Alteration> all = new ArrayList<>();
-    request
-        .data()
-        .deletions()
-        .forEach(each -> all.add(new Alteration(each.name(), each.mechanism(), null)));
-    request
-        .data()
-        .upsertions()
-        .forEach(each -> all.add(new Alteration(each.name(), each.mechanism(), each)));
-    var response = new AlterUserScramCredentialsResponseData();
+    for (var deletion : request.data().deletions()) {
+      all.add(new Alteration(deletion.name(), deletion.mechanism(), null));
+    }
+    for (var upsertion : request.data().upsertions()) {
+      all.add(new Alteration(upsertion.name(), upsertion.mechanism(), upsertion));
+    }
     return Changes.all(
             broker,
             Changes.groupBy(all, Alteration::user).entrySet(),
@@ -123,14 +120,11 @@ public record UserApis(BrokerServices broker, AuthApis auth) {
                 auth.alter(
                     request.connection(), toChange(user.getKey(), user.getValue()), TIMEOUT_MILLIS),
             (user, error) ->
-                response
-                    .results()
-                    .add(
-                        new AlterUserScramCredentialsResult()
-                            .setUser(user.getKey())
-                            .setErrorCode(error.error().code())
-                            .setErrorMessage(error.message())))
-        .thenApply(done -> response);
+                new AlterUserScramCredentialsResult()
+                    .setUser(user.getKey())
+                    .setErrorCode(error.error().code())
+                    .setErrorMessage(error.message()))
+        .thenApply(new AlterUserScramCredentialsResponseData()::setResults);
   }
 
   /**

@@ -13,13 +13,14 @@ import io.millrace.kafka.protocol.ApiErrors;
 import io.millrace.kafka.protocol.KafkaErrors;
 import io.millrace.protocol.message.RequestContext;
 import io.millrace.protocol.message.ResponseContext;
+import java.util.ArrayList;
 import java.util.Collection;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
-import java.util.function.BiConsumer;
+import java.util.function.BiFunction;
 import java.util.function.Function;
 import java.util.function.Supplier;
 import java.util.stream.Collectors;
@@ -39,18 +40,19 @@ public final class Changes {
   private Changes() {}
 
   /**
-   * Starts a change for each item, and reports the results one at a time in request order.
+   * Starts a change for each item, and converts the outcomes one at a time in request order.
    *
    * @param key names what an item changes. As in Kafka, items with the same key are all rejected.
    * @param invalid the error for a rejected value
    */
-  public static <T> CompletableFuture<Void> all(
+  public static <T, R> CompletableFuture<List<R>> all(
       BrokerServices broker,
       Collection<T> items,
       Function<T, ?> key,
       Errors invalid,
       Function<T, CompletableFuture<ResponseContext>> change,
-      BiConsumer<T, ApiError> report) {
+      BiFunction<T, ApiError, R> toResult) {
+    List<R> results = new ArrayList<>();
     CompletableFuture<Void> reported = completedFuture(null);
     CompletableFuture<Void> turn = reported;
     int count = 0;
@@ -59,13 +61,15 @@ public final class Changes {
         turn = reported.thenRunAsync(() -> {}, broker.readPool());
       }
       T item = same.get(0);
-      CompletableFuture<ApiError> result =
+      CompletableFuture<ApiError> outcome =
           same.size() > 1
               ? completedFuture(new ApiError(Errors.INVALID_REQUEST, "The request names it twice"))
               : turn.thenCompose(started -> attempt(() -> change.apply(item), invalid));
-      reported = reported.thenAcceptBoth(result, (earlier, error) -> report.accept(item, error));
+      reported =
+          reported.thenAcceptBoth(
+              outcome, (earlier, error) -> results.add(toResult.apply(item, error)));
     }
-    return reported;
+    return reported.thenApply(done -> results);
   }
 
   /** Keeps the order of the items. */

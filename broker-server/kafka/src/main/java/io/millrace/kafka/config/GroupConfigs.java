@@ -13,8 +13,8 @@ import io.millrace.protocol.message.QueueChanges;
 import io.millrace.protocol.message.QueueInfo;
 import io.millrace.protocol.message.QueueSettings;
 import io.millrace.protocol.message.ResponseContext;
-import io.millrace.queue.QueueApis;
 import io.millrace.queue.QueueExtension;
+import io.millrace.queue.state.Queues;
 import java.util.HashMap;
 import java.util.LinkedHashMap;
 import java.util.List;
@@ -124,7 +124,7 @@ public record GroupConfigs(BrokerServices broker) {
           }
         });
     MetadataState state = broker.metadata().state();
-    QueueInfo queue = QueueApis.queuesOf(state, name).findFirst().orElse(null);
+    QueueInfo queue = Queues.of(state).ofGroup(name).findFirst().orElse(null);
     Map<String, String> own = new HashMap<>(DynamicConfigs.of(state).valuesOf(true, name));
     if (queue != null) {
       own.replace(DELIVERY_LIMIT, String.valueOf(queue.getSettings().getMaxAttempts()));
@@ -161,7 +161,7 @@ public record GroupConfigs(BrokerServices broker) {
     }
     CompletableFuture<ResponseContext> result = Changes.NOTHING_TO_DO;
     if (changes.hasLeaseMillis() || changes.hasMaxAttempts()) {
-      for (QueueInfo queue : QueueApis.queuesOf(broker.metadata().state(), group).toList()) {
+      for (QueueInfo queue : Queues.of(broker.metadata().state()).ofGroup(group).toList()) {
         var request =
             QueueAlterRequest.newBuilder().setQueue(queue.getName()).setChanges(changes).build();
         result = Changes.andThen(result, () -> alter(request));

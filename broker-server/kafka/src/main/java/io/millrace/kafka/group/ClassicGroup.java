@@ -74,14 +74,10 @@ final class ClassicGroup {
     long nowMillis();
 
     /** Returns how long an empty group waits for further members (KIP-134). */
-    default long initialDelayMillis() {
-      return 0;
-    }
+    long initialDelayMillis();
 
     /** Returns whether a member with {@code group.protocol=consumer} has this instance id. */
-    default boolean hasConsumerInstance(String instance) {
-      return false;
-    }
+    boolean hasConsumerInstance(String instance);
 
     /** Returns an id that has never been used, and that starts with the prefix for readability. */
     String newMemberId(String prefix);

@@ -385,15 +385,13 @@ final class ConsumerMembers {
 
   private static Assignment toKafka(List<PartitionKey> partitions) {
     var assignment = new Assignment();
-    GroupDescriptions.byTopic(partitions)
-        .forEach(
-            (topicId, indexes) ->
-                assignment
-                    .topicPartitions()
-                    .add(
-                        new ConsumerGroupHeartbeatResponseData.TopicPartitions()
-                            .setTopicId(Ids.toKafka(topicId))
-                            .setPartitions(indexes)));
+    for (var topic : GroupDescriptions.byTopic(partitions).entrySet()) {
+      var assigned =
+          new ConsumerGroupHeartbeatResponseData.TopicPartitions()
+              .setTopicId(Ids.toKafka(topic.getKey()))
+              .setPartitions(topic.getValue());
+      assignment.topicPartitions().add(assigned);
+    }
     return assignment;
   }
 

@@ -496,11 +496,6 @@ final class KafkaCoordinator
                 GroupDescriptions.toNative(name, group.membership, state(), runtime.nowMillis()));
   }
 
-  /** Reads a group's offsets in every partition of the cluster. */
-  CompletableFuture<ReplicatedGroup.Offsets> readAll(Group group, Account reader) {
-    return read(group, state().partitionKeys(), reader);
-  }
-
   /** Reads committed offsets, within the reader's share of the {@link OffsetReadBudget}. */
   CompletableFuture<ReplicatedGroup.Offsets> read(
       Group group, Collection<PartitionKey> partitions, Account reader) {

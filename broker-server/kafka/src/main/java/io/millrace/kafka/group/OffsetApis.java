@@ -77,14 +77,13 @@ record OffsetApis(KafkaCoordinator coordinator) {
     }
 
     CompletableFuture<Void> applyTo(ReplicatedGroup group) {
-      return group
-          .write(offsets)
-          .thenAccept(
-              errors ->
-                  setters.forEach(
-                      each ->
-                          each.getValue()
-                              .accept(requireNonNull(errors.get(each.getKey())).code())));
+      return group.write(offsets).thenAccept(this::report);
+    }
+
+    private void report(Map<PartitionKey, Errors> errors) {
+      for (var setter : setters) {
+        setter.getValue().accept(requireNonNull(errors.get(setter.getKey())).code());
+      }
     }
   }
 
@@ -221,7 +220,7 @@ record OffsetApis(KafkaCoordinator coordinator) {
     var group = coordinator.get(name);
     if (topics == null) {
       return coordinator
-          .readAll(group, reader)
+          .read(group, coordinator.state().partitionKeys(), reader)
           .thenApply(
               read ->
                   fetchResponse(

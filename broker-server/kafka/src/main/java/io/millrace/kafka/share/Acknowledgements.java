@@ -42,12 +42,10 @@ record Acknowledgements(Uuid topicId, int partition, List<Batch> batches) {
     List<Acknowledgements> all = new ArrayList<>();
     for (var topic : request.topics()) {
       for (var partition : topic.partitions()) {
-        List<Batch> batches =
-            partition.acknowledgementBatches().stream()
-                .map(
-                    each ->
-                        new Batch(each.firstOffset(), each.lastOffset(), each.acknowledgeTypes()))
-                .toList();
+        List<Batch> batches = new ArrayList<>();
+        for (var each : partition.acknowledgementBatches()) {
+          batches.add(new Batch(each.firstOffset(), each.lastOffset(), each.acknowledgeTypes()));
+        }
         if (!batches.isEmpty()) {
           all.add(new Acknowledgements(topic.topicId(), partition.partitionIndex(), batches));
         }
@@ -61,12 +59,10 @@ record Acknowledgements(Uuid topicId, int partition, List<Batch> batches) {
     List<Acknowledgements> all = new ArrayList<>();
     for (var topic : request.topics()) {
       for (var partition : topic.partitions()) {
-        List<Batch> batches =
-            partition.acknowledgementBatches().stream()
-                .map(
-                    each ->
-                        new Batch(each.firstOffset(), each.lastOffset(), each.acknowledgeTypes()))
-                .toList();
+        List<Batch> batches = new ArrayList<>();
+        for (var each : partition.acknowledgementBatches()) {
+          batches.add(new Batch(each.firstOffset(), each.lastOffset(), each.acknowledgeTypes()));
+        }
         all.add(new Acknowledgements(topic.topicId(), partition.partitionIndex(), batches));
       }
     }

@@ -28,6 +28,7 @@ import io.millrace.protocol.message.QueueSettings;
 import io.millrace.protocol.message.RequestContext;
 import io.millrace.protocol.message.ResponseContext;
 import io.millrace.queue.QueueApis;
+import io.millrace.queue.state.Queues;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.Supplier;
@@ -39,11 +40,11 @@ record QueueCalls(BrokerServices broker, QueueApis apis) {
 
   /** Returns a group's queue on a topic, or null. */
   @Nullable QueueInfo find(String group, String topic) {
-    return QueueApis.queueOf(broker.metadata().state(), group, topic);
+    return Queues.of(broker.metadata().state()).find(group, topic);
   }
 
   List<QueueInfo> ofGroup(String group) {
-    return QueueApis.queuesOf(broker.metadata().state(), group).toList();
+    return Queues.of(broker.metadata().state()).ofGroup(group).toList();
   }
 
   /**

@@ -27,6 +27,7 @@ import io.millrace.kafka.protocol.KafkaRequest;
 import io.millrace.protocol.message.QueueInfo;
 import io.millrace.protocol.message.QueueSettings;
 import io.millrace.queue.QueueApis;
+import io.millrace.queue.state.Queues;
 import java.util.HashMap;
 import java.util.LinkedHashSet;
 import java.util.List;
@@ -248,7 +249,7 @@ public final class ShareGroups implements CoordinatorRuntime.Coordinator {
   @GuardedBy("this")
   private @Nullable QueueInfo checkedQueue(
       ShareGroupHeartbeatRequestData data, String topicName, MetadataState state) {
-    QueueInfo queue = QueueApis.queueOf(state, data.groupId(), topicName);
+    QueueInfo queue = Queues.of(state).find(data.groupId(), topicName);
     TopicEntry topic = state.topic(topicName);
     Member before = membersOf(data.groupId()).get(data.memberId());
     Assigned had = before == null ? null : before.topics.get(topicName);
@@ -397,9 +398,9 @@ public final class ShareGroups implements CoordinatorRuntime.Coordinator {
   /** Returns the state of each share group: every queue, and those that wait for their topic. */
   public synchronized Map<String, GroupState> list() {
     Map<String, GroupState> states = new TreeMap<>();
-    QueueApis.definitions(broker.metadata().state())
-        .keySet()
-        .forEach(name -> states.put(QueueNames.groupOf(name), GroupState.EMPTY));
+    for (String name : Queues.of(broker.metadata().state()).byName().keySet()) {
+      states.put(QueueNames.groupOf(name), GroupState.EMPTY);
+    }
     groups.keySet().forEach(name -> states.put(name, GroupState.STABLE));
     return states;
   }

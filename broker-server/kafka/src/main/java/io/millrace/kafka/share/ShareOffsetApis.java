@@ -15,6 +15,7 @@ import io.millrace.kafka.protocol.KafkaRequest;
 import io.millrace.protocol.message.QueueInfo;
 import io.millrace.protocol.message.QueuePartitionStats;
 import io.millrace.protocol.message.QueueSettings;
+import java.util.ArrayList;
 import java.util.HashSet;
 import java.util.List;
 import java.util.Set;
@@ -61,11 +62,6 @@ record ShareOffsetApis(
     return queues.broker().metadata().state().topic(name);
   }
 
-  private Uuid idOf(String name) {
-    TopicEntry topic = topic(name);
-    return topic == null ? Uuid.ZERO_UUID : Ids.toKafka(topic.id());
-  }
-
   /** Describes one group at a time, because each asks the leaders of all its partitions. */
   private CompletableFuture<DescribeShareGroupOffsetsResponseData> describe(
       KafkaRequest<DescribeShareGroupOffsetsRequestData> request) {
@@ -88,25 +84,26 @@ record ShareOffsetApis(
     groups.admitAnyGroup(caller, Permission.GROUP_DESCRIBE, group.groupId());
     return Futures.oneAtATime(
             group.topics() == null ? allPartitions(caller, group.groupId()) : group.topics(),
-            topic ->
-                inOrder(
-                        topic.partitions().stream()
-                            .distinct()
-                            .map(
-                                index ->
-                                    describePartition(
-                                        caller, group.groupId(), topic.topicName(), index))
-                            .toList())
-                    .thenApply(
-                        new DescribeShareGroupOffsetsResponseTopic()
-                                .setTopicName(topic.topicName())
-                                .setTopicId(visibleIdOf(caller, topic.topicName()))
-                            ::setPartitions))
+            topic -> describeTopic(caller, group.groupId(), topic))
         .thenApply(new DescribeShareGroupOffsetsResponseGroup()::setTopics);
   }
 
-  private Uuid visibleIdOf(Caller caller, String topic) {
-    return caller.allows(Permission.TOPIC_DESCRIBE, topic) ? idOf(topic) : Uuid.ZERO_UUID;
+  private CompletableFuture<DescribeShareGroupOffsetsResponseTopic> describeTopic(
+      Caller caller, String group, DescribeShareGroupOffsetsRequestTopic topic) {
+    String name = topic.topicName();
+    var results =
+        topic.partitions().stream()
+            .distinct()
+            .map(index -> describePartition(caller, group, name, index))
+            .toList();
+    var response = new DescribeShareGroupOffsetsResponseTopic().setTopicName(name);
+    response.setTopicId(visibleIdOf(caller, name));
+    return inOrder(results).thenApply(response::setPartitions);
+  }
+
+  private Uuid visibleIdOf(Caller caller, String name) {
+    TopicEntry topic = caller.allows(Permission.TOPIC_DESCRIBE, name) ? topic(name) : null;
+    return topic == null ? Uuid.ZERO_UUID : Ids.toKafka(topic.id());
   }
 
   private List<DescribeShareGroupOffsetsRequestTopic> allPartitions(Caller caller, String group) {
@@ -190,30 +187,19 @@ record ShareOffsetApis(
                   }
                   return queues.ensureExists(caller, group, name, settings.apply(group).queue());
                 });
-    var results =
-        topic.partitions().stream()
-            .map(
-                partition -> {
-                  var result =
-                      new AlterShareGroupOffsetsResponsePartition()
-                          .setPartitionIndex(partition.partitionIndex());
-                  return Futures.orError(
-                      () ->
-                          created
-                              .thenCompose(done -> reset(group, name, partition))
-                              .thenApply(done -> result),
-                      error ->
-                          result
-                              .setErrorCode(error.error().code())
-                              .setErrorMessage(error.message()));
-                })
-            .toList();
-    return inOrder(results)
-        .thenApply(
-            new AlterShareGroupOffsetsResponseTopic()
-                    .setTopicName(name)
-                    .setTopicId(visibleIdOf(caller, name))
-                ::setPartitions);
+    List<CompletableFuture<AlterShareGroupOffsetsResponsePartition>> results = new ArrayList<>();
+    for (var partition : topic.partitions()) {
+      var result = new AlterShareGroupOffsetsResponsePartition();
+      result.setPartitionIndex(partition.partitionIndex());
+      var applied = created.thenCompose(done -> reset(group, name, partition));
+      results.add(
+          Futures.orError(
+              () -> applied.thenApply(done -> result),
+              error -> result.setErrorCode(error.error().code()).setErrorMessage(error.message())));
+    }
+    var response = new AlterShareGroupOffsetsResponseTopic().setTopicName(name);
+    response.setTopicId(visibleIdOf(caller, name));
+    return inOrder(results).thenApply(response::setPartitions);
   }
 
   private CompletableFuture<?> reset(

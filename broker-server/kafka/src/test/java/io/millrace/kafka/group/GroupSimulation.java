@@ -238,6 +238,16 @@ final class GroupSimulation implements ClassicGroup.Environment {
   }
 
   @Override
+  public long initialDelayMillis() {
+    return 0;
+  }
+
+  @Override
+  public boolean hasConsumerInstance(String instance) {
+    return false;
+  }
+
+  @Override
   public String newMemberId(String prefix) {
     return prefix + "-" + ids++;
   }

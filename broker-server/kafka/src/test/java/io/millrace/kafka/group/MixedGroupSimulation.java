@@ -197,6 +197,16 @@ final class MixedGroupSimulation
   }
 
   @Override
+  public long initialDelayMillis() {
+    return 0;
+  }
+
+  @Override
+  public boolean hasConsumerInstance(String instance) {
+    return false;
+  }
+
+  @Override
   public String newMemberId(String prefix) {
     return "member-" + ++memberIds;
   }

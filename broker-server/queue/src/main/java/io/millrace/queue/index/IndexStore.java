@@ -67,6 +67,10 @@ public final class IndexStore implements AutoCloseable {
     @Nullable T run() throws IOException;
   }
 
+  private interface Action {
+    void run() throws IOException;
+  }
+
   /** Creates a store in a directory whose parent exists. */
   public IndexStore(Path directory, long memoryBytes) {
     this.directory = directory;
@@ -139,36 +143,20 @@ public final class IndexStore implements AutoCloseable {
     }
 
     public void put(long[] key, long... value) {
-      access(
-          () -> {
-            database().put(encode(id, key), encode(id, value));
-            return null;
-          });
+      perform(() -> database().put(encode(id, key), encode(id, value)));
     }
 
     void delete(long... key) {
-      access(
-          () -> {
-            database().delete(encode(id, key));
-            return null;
-          });
+      perform(() -> database().delete(encode(id, key)));
     }
 
     /** Deletes the keys whose first number is at least {@code from} and below {@code end}. */
     void deleteRange(long from, long end) {
-      deleteRange(encode(id, from), encode(id, end));
-    }
-
-    private void deleteRange(byte[] from, byte[] end) {
-      access(
-          () -> {
-            database().deleteRange(from, end);
-            return null;
-          });
+      perform(() -> database().deleteRange(encode(id, from), encode(id, end)));
     }
 
     void clear() {
-      deleteRange(encode(id), encode(id + 1));
+      perform(() -> database().deleteRange(encode(id), encode(id + 1)));
     }
 
     /** Notes that a crash would now make the owner read a record of this size again. */
@@ -181,20 +169,22 @@ public final class IndexStore implements AutoCloseable {
     /** Returns the keys from {@code from} on, up to and including the first that fails the test. */
     public List<long[]> keys(long[] from, Predicate<long[]> proceed, int maxKeys) {
       List<long[]> keys = new ArrayList<>();
+      Predicate<byte[]> visitor =
+          row -> {
+            long[] key = decode(row);
+            keys.add(key);
+            return proceed.test(key) && keys.size() < maxKeys;
+          };
+      perform(() -> database().scan(encode(id, from), encode(id + 1), visitor));
+      return keys;
+    }
+
+    private void perform(Action action) {
       access(
           () -> {
-            database()
-                .scan(
-                    encode(id, from),
-                    encode(id + 1),
-                    row -> {
-                      long[] key = decode(row);
-                      keys.add(key);
-                      return proceed.test(key) && keys.size() < maxKeys;
-                    });
+            action.run();
             return null;
           });
-      return keys;
     }
 
     private <T> @Nullable T access(Operation<T> operation) {

@@ -153,17 +153,14 @@ public record Queues(SortedMap<String, QueueInfo> byName) implements MetadataPar
             .setInitialPartitions(topic.settings().getPartitions())
             .build();
     result.setPartResult(queue.toByteString());
-    return with(queue);
+    return with(List.of(queue));
   }
 
   private Queues withRestored(MetadataImage image, MetadataState next) {
-    SortedMap<String, QueueInfo> queues = new TreeMap<>(byName);
-    for (QueueInfo queue :
-        MetadataCommands.toPart(image, DefinitionsImage.parser()).getQueuesList()) {
-      checkConflicts(next, queue.getName(), queue.getTopic());
-      queues.put(queue.getName(), queue);
-    }
-    return new Queues(queues);
+    List<QueueInfo> restored =
+        MetadataCommands.toPart(image, DefinitionsImage.parser()).getQueuesList();
+    restored.forEach(queue -> checkConflicts(next, queue.getName(), queue.getTopic()));
+    return with(restored);
   }
 
   private Queues alter(AlterQueue alter) {
@@ -179,12 +176,13 @@ public record Queues(SortedMap<String, QueueInfo> byName) implements MetadataPar
             && settings.getOrdered() == old.getOrdered()
             && settings.getBlockKeyOnFailure() == old.getBlockKeyOnFailure();
     long version = queue.getSelectionVersion() + (sameSelection ? 0 : 1);
-    return with(queue.toBuilder().setSettings(settings).setSelectionVersion(version).build());
+    var altered = queue.toBuilder().setSettings(settings).setSelectionVersion(version);
+    return with(List.of(altered.build()));
   }
 
-  private Queues with(QueueInfo queue) {
+  private Queues with(List<QueueInfo> changed) {
     SortedMap<String, QueueInfo> queues = new TreeMap<>(byName);
-    queues.put(queue.getName(), queue);
+    changed.forEach(queue -> queues.put(queue.getName(), queue));
     return new Queues(queues);
   }
 
@@ -250,11 +248,7 @@ public record Queues(SortedMap<String, QueueInfo> byName) implements MetadataPar
 
   @Override
   public Queues restore(ByteString fields) throws InvalidProtocolBufferException {
-    SortedMap<String, QueueInfo> queues = new TreeMap<>();
-    DefinitionsImage.parseFrom(fields)
-        .getQueuesList()
-        .forEach(each -> queues.put(each.getName(), each));
-    return new Queues(queues);
+    return NONE.with(DefinitionsImage.parseFrom(fields).getQueuesList());
   }
 
   @Override

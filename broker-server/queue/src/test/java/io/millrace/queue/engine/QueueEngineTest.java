@@ -88,7 +88,10 @@ class QueueEngineTest {
   }
 
   @Property(tries = 200)
-  void matchesTheModelWhenTheIndexIsDroppedAtRandom(@ForAll long seed) {
+  void matchesTheModelWhenTheIndexIsDroppedAtRandom(@ForAll long seed) throws IOException {
+    // The range deletions of earlier tries would slow down every read.
+    deleteStore();
+    openStore();
     random = new Random(seed);
     stepsClock = random.nextBoolean();
     boolean ordered = random.nextBoolean();
