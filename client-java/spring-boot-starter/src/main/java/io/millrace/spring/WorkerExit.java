@@ -1,56 +1,38 @@
 package io.millrace.spring;
 
-import java.util.Arrays;
+import java.io.IOException;
+import java.util.ArrayList;
 import java.util.List;
 import java.util.function.BooleanSupplier;
-import java.util.function.Predicate;
+import java.util.jar.Attributes;
+import java.util.jar.JarFile;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 import org.springframework.boot.SpringApplication;
-import org.springframework.context.ApplicationContext;
+import org.springframework.boot.autoconfigure.AutoConfigurationPackages;
+import org.springframework.context.ConfigurableApplicationContext;
+import org.springframework.util.ClassUtils;
 
 /**
  * Ends an application without a web server once its last listener has failed. It has no health
  * endpoint. Left alone, it would exit with 0, or a thread pool would keep it alive without work.
- *
- * @param startedByMain whether the process's main class has called {@code SpringApplication.run}
- *     itself
  */
-record WorkerExit(ApplicationContext context, boolean startedByMain) {
+record WorkerExit(ConfigurableApplicationContext context) {
 
   private static final Logger LOG = LoggerFactory.getLogger(WorkerExit.class);
   private static final long CHECK_MILLIS = 200;
-  private static final String LAUNCHER_CLASSES =
-      "(java|jdk|com.sun|org.springframework.boot.loader)\\..*";
-
-  /** Must be called on the thread that starts the application. */
-  WorkerExit(ApplicationContext context) {
-    this(context, isCalledByMain());
-  }
-
-  private static boolean isCalledByMain() {
-    Predicate<StackTraceElement> inSpringApplication =
-        frame ->
-            frame
-                .getClassName()
-                .matches("org\\.springframework\\.boot\\..*SpringApplication(Builder)?");
-    List<StackTraceElement> callers =
-        Arrays.stream(Thread.currentThread().getStackTrace())
-            .dropWhile(inSpringApplication.negate())
-            .dropWhile(inSpringApplication)
-            .filter(frame -> !frame.getClassName().matches(LAUNCHER_CLASSES))
-            .toList();
-    return callers.stream().map(StackTraceElement::getClassName).distinct().count() == 1
-        && callers.get(callers.size() - 1).getMethodName().equals("main");
-  }
+  private static final String BOOT_LAUNCHER_PACKAGE = "org.springframework.boot.loader";
 
   /**
-   * Exits if the listeners have failed. If other code has started the application, such as a test,
-   * the JVM belongs to that code, so this first waits until the main thread has ended.
+   * Exits if the listeners have failed. If the process was started for other code, such as a test
+   * runner, this first waits until the main thread has ended.
    */
   synchronized void exitIf(BooleanSupplier failed) throws InterruptedException {
+    boolean ownsProcess =
+        ownsProcess(
+            System.getProperty("sun.java.command", ""), System.getProperty("java.class.path", ""));
     for (Thread thread : Thread.getAllStackTraces().keySet()) {
-      while (!startedByMain
+      while (!ownsProcess
           && thread.getName().equals("main")
           && thread.isAlive()
           && failed.getAsBoolean()) {
@@ -60,6 +42,35 @@ record WorkerExit(ApplicationContext context, boolean startedByMain) {
     if (failed.getAsBoolean()) {
       LOG.error("Exiting, because the last listener has failed (millrace.exit-on-failure)");
       System.exit(SpringApplication.exit(context, () -> 1));
+    }
+  }
+
+  /**
+   * Returns whether the main class of the process is in the application's packages, or is the
+   * launcher of an executable jar.
+   *
+   * @param command the main class or jar, followed by the arguments
+   */
+  boolean ownsProcess(String command, String classPath) {
+    List<String> packages = new ArrayList<>(List.of(BOOT_LAUNCHER_PACKAGE));
+    if (AutoConfigurationPackages.has(context.getBeanFactory())) {
+      packages.addAll(AutoConfigurationPackages.get(context.getBeanFactory()));
+    }
+    String mainPackage = ClassUtils.getPackageName(mainClassOf(command, classPath)) + ".";
+    return packages.stream().anyMatch(name -> mainPackage.startsWith(name + "."));
+  }
+
+  /** With {@code java -jar}, the class path is that jar. Its name may contain spaces. */
+  private static String mainClassOf(String command, String classPath) {
+    if (classPath.isEmpty() || !(command + " ").startsWith(classPath + " ")) {
+      String main = command.split(" ", 2)[0];
+      return main.substring(main.indexOf('/') + 1); // The name of a module may precede it.
+    }
+    try (var jar = new JarFile(classPath)) {
+      return jar.getManifest().getMainAttributes().getValue(Attributes.Name.MAIN_CLASS);
+    } catch (IOException e) {
+      LOG.warn("Failed to read the main class of {}: {}", classPath, e.toString());
+      return "";
     }
   }
 }
