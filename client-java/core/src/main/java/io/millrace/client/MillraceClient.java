@@ -192,10 +192,7 @@ public final class MillraceClient implements AutoCloseable {
     Producer<K, V> producer =
         new ProducerImpl<>(context, config, keySerde, valueSerde, senderName(), producers::remove);
     producers.add(producer);
-    if (closeBegun.get()) {
-      producer.close(Duration.ZERO);
-      checkOpen();
-    }
+    checkStillOpen(() -> producer.close(Duration.ZERO));
     return producer;
   }
 
@@ -220,10 +217,7 @@ public final class MillraceClient implements AutoCloseable {
         new TransactionalProducerImpl<>(
             context, transactionalId, config, sends, transactionalProducers::remove);
     transactionalProducers.add(producer);
-    if (closeBegun.get()) {
-      producer.close(Duration.ZERO);
-      checkOpen();
-    }
+    checkStillOpen(() -> producer.close(Duration.ZERO));
     return producer;
   }
 
@@ -252,10 +246,7 @@ public final class MillraceClient implements AutoCloseable {
     checkOpen();
     Reader<K, V> reader = new ReaderImpl<>(context, config, keySerde, valueSerde, readers::remove);
     readers.add(reader);
-    if (closeBegun.get()) {
-      reader.close();
-      checkOpen();
-    }
+    checkStillOpen(reader::close);
     return reader;
   }
 
@@ -329,10 +320,7 @@ public final class MillraceClient implements AutoCloseable {
   private <M extends AbstractGroupMember<?, ?>> M start(M member) {
     consumers.add(member.closer());
     member.start(() -> consumers.remove(member.closer()));
-    if (closeBegun.get()) {
-      member.close(Duration.ZERO);
-      checkOpen();
-    }
+    checkStillOpen(() -> member.close(Duration.ZERO));
     return member;
   }
 
@@ -411,10 +399,7 @@ public final class MillraceClient implements AutoCloseable {
 
   private <M extends StagedClose> M register(M member) {
     consumers.add(member);
-    if (closeBegun.get()) {
-      member.close(Duration.ZERO);
-      checkOpen();
-    }
+    checkStillOpen(() -> member.close(Duration.ZERO));
     return member;
   }
 
@@ -426,6 +411,17 @@ public final class MillraceClient implements AutoCloseable {
   private void checkOpen() {
     if (closeBegun.get() || context.errors().hasFailed()) {
       throw context.closedError("client");
+    }
+  }
+
+  /**
+   * Closes a new producer, consumer or reader and throws, if the client has begun to close since
+   * {@link #checkOpen}. The closing thread may have missed it.
+   */
+  private void checkStillOpen(Runnable closeCreated) {
+    if (closeBegun.get()) {
+      closeCreated.run();
+      checkOpen();
     }
   }
 
@@ -447,7 +443,7 @@ public final class MillraceClient implements AutoCloseable {
     long timeoutMillis = Checks.millis("timeout", timeout, 0);
     boolean inHandler = consumers.stream().anyMatch(StagedClose::isInHandler);
     if (!closeBegun.compareAndSet(false, true)) {
-      awaitOtherClose(inHandler ? 0 : timeoutMillis);
+      context.awaitOtherClose(closeDone, inHandler ? 0 : timeoutMillis);
       return;
     }
     Deadline deadline = Deadline.after(timeoutMillis);
@@ -473,17 +469,6 @@ public final class MillraceClient implements AutoCloseable {
     } finally {
       context.close();
       closeDone.countDown();
-    }
-  }
-
-  private void awaitOtherClose(long timeoutMillis) {
-    if (context.callbacks().onCallbackThread()) {
-      return;
-    }
-    try {
-      closeDone.await(timeoutMillis, TimeUnit.MILLISECONDS);
-    } catch (InterruptedException e) {
-      Thread.currentThread().interrupt();
     }
   }
 

@@ -28,7 +28,6 @@ import java.util.concurrent.Semaphore;
 import java.util.concurrent.atomic.AtomicInteger;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
-import org.junit.jupiter.params.provider.CsvSource;
 import org.junit.jupiter.params.provider.ValueSource;
 
 /** Credit is shared fairly, used fully and never exceeded. */
@@ -124,19 +123,18 @@ class ConsumerCreditTest extends ConsumerFixture {
 
   /** The test acknowledges one record at a time, so only the fetcher decides which comes next. */
   @ParameterizedTest
-  @CsvSource({"1, 0", "4, 0", "4, 1", "12, 1", "100, 0"})
-  void backloggedPartitionsShareCreditEqually(int prefetch, int perPartition) {
+  @ValueSource(ints = {1, 4, 12, 100})
+  void backloggedPartitionsShareCreditEqually(int prefetch) {
     cluster.createTopic("twelve", 12);
     for (int p = 0; p < 12; p++) {
       produceBatches("twelve", p, 0, 1_000, 1_000);
     }
-    Prefetch limits = Prefetch.of(prefetch).withPerPartition(perPartition);
     var consumer =
         client.consumer(
             config("twelve")
                 .ackMode(AckMode.MANUAL)
                 .ordering(Ordering.NONE)
-                .prefetch(limits)
+                .prefetch(prefetch)
                 .build());
     await().until(() -> consumer.health().split("records buffered", -1).length == 13);
 
@@ -151,7 +149,10 @@ class ConsumerCreditTest extends ConsumerFixture {
     assertThat(Arrays.stream(counts)).allSatisfy(count -> assertThat(count).isBetween(25, 75));
   }
 
-  /** Two partitions with buffered records end up on one broker while nine handlers hang. */
+  /**
+   * Two partitions with buffered records end up on one broker while six handlers hang. A limit
+   * below eight has no reserve, so the first partition takes all of it.
+   */
   @Test
   void bufferedRecordsProgressWithOneFreeCredit() {
     CountDownLatch hung = new CountDownLatch(1);
@@ -160,10 +161,10 @@ class ConsumerCreditTest extends ConsumerFixture {
     produceOneBatch(0, 0, 100);
     Subscription consumer =
         client.subscribe(
-            config("t").prefetch(10).workers(10).build(),
+            config("t").prefetch(7).workers(7).build(),
             record -> {
               inside.incrementAndGet();
-              if (record.partition() == 0 && record.offset() < 9) {
+              if (record.partition() == 0 && record.offset() < 6) {
                 hung.await();
               } else if (!value(record).equals("v100")) {
                 others.acquire();
@@ -171,12 +172,12 @@ class ConsumerCreditTest extends ConsumerFixture {
               inside.decrementAndGet();
               see(record);
             });
-    await().until(() -> inside.get() == 10);
+    await().until(() -> inside.get() == 7);
     produceOneBatch(1, 100, 9);
     await()
         .until(
             () -> {
-              boolean all = inside.get() == 10;
+              boolean all = inside.get() == 7;
               if (all && !seen.contains("v100")) {
                 others.release();
               }
@@ -187,10 +188,10 @@ class ConsumerCreditTest extends ConsumerFixture {
     produceOneBatch(1, 109, 1);
 
     int fetches = cluster.seen(ApiKind.FETCH).size();
-    others.release(100);
-    await().until(() -> seen.size() == 110 - 9);
+    others.release(110);
+    await().until(() -> seen.size() == 110 - 6);
     assertThat(cluster.seen(ApiKind.FETCH).size() - fetches).isLessThan(500);
-    assertThat(consumer.stats().maxUnacknowledged()).isEqualTo(10);
+    assertThat(consumer.stats().maxUnacknowledged()).isEqualTo(7);
     hung.countDown();
     await().until(() -> seen.size() == 110);
     assertThat(seen).containsExactlyInAnyOrderElementsOf(numbers(0, 110));
@@ -202,9 +203,7 @@ class ConsumerCreditTest extends ConsumerFixture {
     cluster.holdLongPolls();
     produceBatches("one", 0, 0, 1_000, 5);
     Subscription consumer =
-        client.subscribe(
-            config("one").prefetch(Prefetch.of(100).withPerPartition(10)).workers(10).build(),
-            together(10));
+        client.subscribe(config("one").prefetch(10).workers(10).build(), together(10));
     await().until(() -> seen.size() == 1_000);
     assertThat(seen).containsExactlyInAnyOrderElementsOf(numbers(0, 1_000));
     assertThat(consumer.stats().maxUnacknowledged()).isLessThanOrEqualTo(10);
@@ -217,9 +216,7 @@ class ConsumerCreditTest extends ConsumerFixture {
     cluster.holdLongPolls();
     produceBatches("twelve", 0, 0, 600, 5);
     produceBatches("twelve", 3, 600, 600, 5);
-    client.subscribe(
-        config("twelve").prefetch(Prefetch.of(100).withPerPartition(10)).workers(20).build(),
-        together(20));
+    client.subscribe(config("twelve").prefetch(24).workers(20).build(), together(20));
     await().until(() -> seen.size() == 1_200);
     assertThat(seen).containsExactlyInAnyOrderElementsOf(numbers(0, 1_200));
   }

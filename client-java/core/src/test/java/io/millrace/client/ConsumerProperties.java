@@ -9,7 +9,6 @@ import io.millrace.client.consumer.Consumer;
 import io.millrace.client.consumer.ConsumerConfig;
 import io.millrace.client.consumer.ConsumerRecord;
 import io.millrace.client.consumer.FailurePolicy;
-import io.millrace.client.consumer.Prefetch;
 import io.millrace.client.consumer.Subscription;
 import io.millrace.client.fake.FakeCluster;
 import io.millrace.client.internal.util.ManualClock;
@@ -60,7 +59,6 @@ class ConsumerProperties {
   void handlesEveryRecordInKeyOrderWithinTheCredit(
       @ForAll long seed,
       @ForAll @IntRange(min = 1, max = 12) int prefetch,
-      @ForAll @IntRange(min = 0, max = 4) int cap,
       @ForAll @IntRange(min = 1, max = 6) int workers,
       @ForAll @IntRange(min = 0, max = 2) int deaths) {
     Random random = new Random(seed);
@@ -73,7 +71,7 @@ class ConsumerProperties {
     ConsumerConfig config =
         ConsumerConfig.builder("g", topic)
             .workers(workers)
-            .prefetch(Prefetch.of(prefetch).withPerPartition(cap))
+            .prefetch(prefetch)
             .sessionTimeout(Duration.ofMillis(500))
             .commitInterval(Duration.ofMillis(3))
             .failurePolicy(

@@ -31,7 +31,6 @@ import java.util.List;
 import java.util.Map;
 import java.util.Properties;
 import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.Semaphore;
@@ -328,26 +327,23 @@ class ConsumerTest extends ConsumerFixture {
   }
 
   @Test
-  void perPartitionLimitDoesNotBlockOthers() {
+  void partitionAtItsLimitDoesNotBlockOthers() {
     produce("t", 0, 0, 50);
-    produce("t", 1, 100, 50);
     CountDownLatch first = new CountDownLatch(1);
-    Map<Integer, AtomicInteger> inside = new ConcurrentHashMap<>();
-    AtomicInteger peak = new AtomicInteger();
+    AtomicInteger stuck = new AtomicInteger();
     client.subscribe(
-        config("t").workers(20).prefetch(Prefetch.of(100).withPerPartition(3)).build(),
+        config("t").workers(40).prefetch(32).build(),
         record -> {
-          AtomicInteger here = inside.computeIfAbsent(record.partition(), p -> new AtomicInteger());
-          peak.accumulateAndGet(here.incrementAndGet(), Math::max);
           if (record.partition() == 0) {
+            stuck.incrementAndGet();
             first.await();
           }
-          here.decrementAndGet();
           see(record);
         });
+    await().until(() -> stuck.get() >= 28); // An eighth is reserved for the other partitions.
+    produce("t", 1, 100, 50);
     await().until(() -> seen.size() == 50);
     assertThat(seen).allMatch(v -> Integer.parseInt(v.substring(1)) >= 100);
-    await().until(() -> inside.containsKey(0) && inside.get(0).get() == 3);
     // A partition at its limit must not be fetched in a loop.
     int fetches = cluster.seen(ApiKind.FETCH).size();
     produce("t", 3, 200, 1); // It has the same leader as partition 0.
@@ -357,7 +353,6 @@ class ConsumerTest extends ConsumerFixture {
         .noneMatch(partition -> partition.getPartition() == 0);
     first.countDown();
     await().until(() -> seen.size() == 101);
-    assertThat(peak.get()).isLessThanOrEqualTo(3);
   }
 
   /** Each attempt appends a new log entry, so a slow log needs growing attempt timeouts. */

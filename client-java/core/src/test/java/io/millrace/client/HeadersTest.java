@@ -63,19 +63,14 @@ class HeadersTest {
   }
 
   @Test
-  void causedByPropagatesIds() {
-    StandardHeaders first = StandardHeaders.first("OrderPlaced").withOrigin("shop");
-    StandardHeaders next =
-        StandardHeaders.causedBy(first.toHeaders(), "OrderPaid").withEntityVersion(4);
+  void readsStandardHeaders() {
+    var record =
+        ProducerRecord.of("orders", "bread")
+            .withHeader(StandardHeaders.MESSAGE_ID, "m")
+            .withHeader(StandardHeaders.CORRELATION_ID, "c")
+            .withHeader(StandardHeaders.ENTITY_VERSION, "4");
 
-    StandardHeaders read = StandardHeaders.of(next.toHeaders());
-    assertThat(read).isEqualTo(next);
-    assertThat(read.correlationId()).isEqualTo(first.messageId());
-    assertThat(read.causationId()).isEqualTo(first.messageId());
-    assertThat(read.messageId()).isNotEqualTo(first.messageId());
-    assertThat(read.entityVersion()).isEqualTo(4);
-    assertThat(read.type()).isEqualTo("OrderPaid");
-    assertThat(read.origin()).isNull();
+    assertThat(StandardHeaders.of(record.headers())).isEqualTo(new StandardHeaders("m", "c", 4L));
   }
 
   @Test
@@ -83,8 +78,9 @@ class HeadersTest {
     StandardHeaders none =
         StandardHeaders.of(
             List.of(
-                new Header("entity-version", "four".getBytes(UTF_8)), new Header("type", null)));
-    assertThat(none).isEqualTo(new StandardHeaders(null, null, null, null, null, null, null));
+                new Header("entity-version", "four".getBytes(UTF_8)),
+                new Header(StandardHeaders.MESSAGE_ID, null)));
+    assertThat(none).isEqualTo(new StandardHeaders(null, null, null));
   }
 
   @Test

@@ -78,7 +78,7 @@ public final class DeadLetters {
   private final Admin admin;
   private final Duration timeout;
   private final String topic;
-  private final List<TopicPartition> partitions = new ArrayList<>();
+  private final List<TopicPartition> partitions;
   private final Map<TopicPartition, Long> starts = new LinkedHashMap<>();
   private final Map<TopicPartition, Long> ends = new LinkedHashMap<>();
   private final Map<TopicPartition, CommittedOffset> marks = new LinkedHashMap<>();
@@ -99,10 +99,7 @@ public final class DeadLetters {
     this.timeout = timeout;
     this.topic = topic;
     this.marker = new Marker();
-    int count = Calls.await(admin.describeTopic(topic), timeout).partitions().size();
-    for (int p = 0; p < count; p++) {
-      partitions.add(new TopicPartition(topic, p));
-    }
+    partitions = Offsets.partitions(Calls.await(admin.describeTopic(topic), timeout));
     listOffsets(OffsetSpec.earliest(), starts);
     listOffsets(OffsetSpec.latest(), ends);
     marks.putAll(Calls.await(admin.committedOffsets(PROGRESS_GROUP, partitions), timeout));
@@ -271,7 +268,7 @@ public final class DeadLetters {
 
     /** Throws if marking the record would exceed the range limit. Call before acting on it. */
     public void checkCanMark(ConsumerRecord<byte[], byte[]> letter) {
-      TopicPartition tp = new TopicPartition(letter.topic(), letter.partition());
+      TopicPartition tp = letter.topicPartition();
       List<ProcessedRange> ranges = new ArrayList<>(pending.getOrDefault(tp, List.of()));
       append(ranges, letter.offset(), letter.offset() + 1);
       CommittedOffset mark = marks.get(tp);
@@ -288,11 +285,8 @@ public final class DeadLetters {
     }
 
     public void add(ConsumerRecord<byte[], byte[]> letter) {
-      TopicPartition tp = new TopicPartition(letter.topic(), letter.partition());
-      append(
-          pending.computeIfAbsent(tp, p -> new ArrayList<>()),
-          letter.offset(),
-          letter.offset() + 1);
+      var ranges = pending.computeIfAbsent(letter.topicPartition(), tp -> new ArrayList<>());
+      append(ranges, letter.offset(), letter.offset() + 1);
     }
 
     /**
@@ -323,11 +317,7 @@ public final class DeadLetters {
 
     /** Removes the ranges that adjoin the committed offset and returns the new committed offset. */
     private long dropBelow(TopicPartition tp, List<ProcessedRange> ranges) {
-      CommittedOffset mark = marks.get(tp);
-      long below =
-          mark == null
-              ? requireNonNull(starts.get(tp))
-              : Math.max(requireNonNull(starts.get(tp)), mark.offset());
+      long below = DeadLetterTopics.firstOpen(requireNonNull(starts.get(tp)), marks.get(tp));
       while (!ranges.isEmpty() && ranges.get(0).first() <= below) {
         below = Math.max(below, ranges.remove(0).end());
       }

@@ -78,11 +78,9 @@ public record GroupReset(String group, String topic, List<Change> changes, Strin
     var from = GroupResetRequest.newBuilder();
     List<Change> changes = new ArrayList<>();
     for (Offset target : targets) {
-      OffsetFetchResult old = current.get(new TopicPartition(topic, target.getPartition()));
-      Offsets.checkAtMost(
-          new TopicPartition(topic, target.getPartition()),
-          target.getOffset(),
-          requireNonNull(old).getHighWatermark());
+      var partition = new TopicPartition(topic, target.getPartition());
+      OffsetFetchResult old = requireNonNull(current.get(partition));
+      Offsets.checkAtMost(partition, target.getOffset(), old.getHighWatermark());
       // A Kafka client can commit any number, but a reset accepts only offsets of the log.
       var back =
           from.addOffsetsBuilder()

@@ -32,9 +32,7 @@ public final class BatchReader {
       throw new InvalidBatchException(
           ErrorCode.UNREADABLE_BATCH,
           "the records have %s bytes; the limit is %s"
-              .formatted(records.remaining(), maxDecompressedBytes),
-          header.nextOffset(),
-          null);
+              .formatted(records.remaining(), maxDecompressedBytes));
     }
     return parse(header, records);
   }

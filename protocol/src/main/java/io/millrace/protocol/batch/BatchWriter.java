@@ -185,22 +185,9 @@ public final class BatchWriter {
     return at;
   }
 
-  public int recordCount() {
-    return recordCount;
-  }
-
   /** Returns the uncompressed size, which is an upper bound on the final size. */
   public int estimatedBytes() {
     return end;
-  }
-
-  /** Returns the largest timestamp so far, or -1. */
-  public long maxTimestamp() {
-    return maxTimestamp;
-  }
-
-  public Compression compression() {
-    return compression;
   }
 
   /**

@@ -115,9 +115,7 @@ public final class Codecs {
     ByteBuffer result = tryDecompress(header, records, maxBytes);
     if (result == null) {
       throw unreadable(
-          header,
-          "the records exceed the limit of " + maxBytes + " bytes after decompression",
-          null);
+          "the records exceed the limit of " + maxBytes + " bytes after decompression", null);
     }
     return result;
   }
@@ -130,8 +128,7 @@ public final class Codecs {
       return records;
     }
     if (compression == null) {
-      throw unreadable(
-          header, "unknown codec " + (header.attributes() & BatchHeader.CODEC_MASK), null);
+      throw unreadable("unknown codec " + (header.attributes() & BatchHeader.CODEC_MASK), null);
     }
     Codec codec = codec(compression);
     int length = records.remaining();
@@ -140,12 +137,11 @@ public final class Codecs {
     try {
       return codec.decompress(heap.array(), heap.arrayOffset() + heap.position(), length, maxBytes);
     } catch (IOException | RuntimeException e) {
-      throw unreadable(header, "invalid " + compression + " data: " + e.getMessage(), e);
+      throw unreadable("invalid " + compression + " data: " + e.getMessage(), e);
     }
   }
 
-  private static InvalidBatchException unreadable(
-      BatchHeader header, String text, @Nullable Exception cause) {
-    return new InvalidBatchException(ErrorCode.UNREADABLE_BATCH, text, header.nextOffset(), cause);
+  private static InvalidBatchException unreadable(String text, @Nullable Exception cause) {
+    return new InvalidBatchException(ErrorCode.UNREADABLE_BATCH, text, cause);
   }
 }

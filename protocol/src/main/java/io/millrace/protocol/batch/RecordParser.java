@@ -175,7 +175,7 @@ public final class RecordParser {
   }
 
   InvalidBatchException error(String text) {
-    return new InvalidBatchException(code, "malformed batch: " + text, header.nextOffset(), null);
+    return new InvalidBatchException(code, "malformed batch: " + text);
   }
 
   private void need(int bytes) throws InvalidBatchException {

@@ -38,19 +38,16 @@ class BatchReaderTest {
       value = Compression.class,
       names = {"NONE"},
       mode = EnumSource.Mode.EXCLUDE)
-  void decompressionStopsAtItsLimitAndTheBatchCanBeSkipped(Compression codec)
-      throws InvalidBatchException {
+  void decompressionStopsAtItsLimit(Compression codec) throws InvalidBatchException {
     ByteBuffer batch = TestBatches.build(codec, BOMB);
-    BatchHeader.patch(batch, 41, 1);
     assertThat(batch.remaining()).isLessThan(MIB);
 
     InvalidBatchException e = unreadable(batch, MIB);
     assertThat(e).hasMessageContaining("exceed the limit of 1048576 bytes after");
-    assertThat(e.nextOffset()).isEqualTo(42);
 
     int exact = TestBatches.build(Compression.NONE, BOMB).remaining() - BatchHeader.SIZE;
     assertThat(unreadable(batch, exact - 1)).hasMessageContaining("exceed the limit");
-    assertThat(BatchReader.records(batch, exact)).isEqualTo(views(41, BOMB));
+    assertThat(BatchReader.records(batch, exact)).isEqualTo(views(0, BOMB));
   }
 
   @Test
@@ -188,7 +185,7 @@ class BatchReaderTest {
     ByteBuffer more = copy(TestBatches.build(Compression.ZSTD, TestBatches.sample()));
     more.putInt(BatchHeader.RECORD_COUNT_OFFSET, 4);
     more.putInt(BatchHeader.LAST_OFFSET_DELTA_OFFSET, 3);
-    assertThat(unreadable(sealed(more), MIB).nextOffset()).isEqualTo(4);
+    unreadable(sealed(more), MIB);
 
     ByteBuffer fewer = copy(TestBatches.build(Compression.ZSTD, TestBatches.sample()));
     fewer.putInt(BatchHeader.RECORD_COUNT_OFFSET, 2);
@@ -247,10 +244,8 @@ class BatchReaderTest {
   @Test
   void controlBatchAndUnknownCodecAreNotRecords() {
     ByteBuffer control = ControlBatch.encode(ControlType.TIME.code(), new byte[] {1});
-    BatchHeader.patch(control, 9, 1);
     InvalidBatchException e = unreadable(control, MIB);
     assertThat(e).hasMessageContaining("control batch where records are expected");
-    assertThat(e.nextOffset()).isEqualTo(9);
 
     ByteBuffer codec = copy(TestBatches.build(Compression.NONE, TestBatches.sample()));
     codec.putShort(BatchHeader.ATTRIBUTES_OFFSET, (short) 6);
@@ -258,12 +253,11 @@ class BatchReaderTest {
   }
 
   @Test
-  void corruptBatchHasNoNextOffset() {
+  void batchWithAFlippedBitIsCorrupt() {
     ByteBuffer batch = copy(TestBatches.build(Compression.NONE, TestBatches.sample()));
     batch.put(70, (byte) (batch.get(70) ^ 1));
     InvalidBatchException e = rejected(batch, MIB);
     assertThat(e.code()).isEqualTo(ErrorCode.CORRUPT_BATCH);
-    assertThat(e.nextOffset()).isEqualTo(InvalidBatchException.UNKNOWN_OFFSET);
   }
 
   @Test

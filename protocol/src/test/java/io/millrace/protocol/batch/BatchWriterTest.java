@@ -21,10 +21,7 @@ class BatchWriterTest {
   @Test
   void emptyWriterHasOnlyTheHeader() {
     BatchWriter writer = new BatchWriter(Compression.LZ4, 1000);
-    assertThat(writer.recordCount()).isZero();
     assertThat(writer.estimatedBytes()).isEqualTo(61);
-    assertThat(writer.maxTimestamp()).isEqualTo(-1);
-    assertThat(writer.compression()).isEqualTo(Compression.LZ4);
     assertThatThrownBy(() -> writer.build(-1, (short) -1, -1))
         .isInstanceOf(IllegalStateException.class)
         .hasMessage("a batch needs at least one record");
@@ -38,8 +35,9 @@ class BatchWriterTest {
     assertThat(writer.tryAppend(5, null, value, List.of())).isTrue();
     assertThat(writer.tryAppend(5, null, value, List.of())).isTrue();
     assertThat(writer.tryAppend(5, null, null, List.of())).isFalse();
-    assertThat(writer.recordCount()).isEqualTo(2);
-    assertThat(writer.build(-1, (short) -1, -1).remaining()).isEqualTo(79);
+    ByteBuffer batch = writer.build(-1, (short) -1, -1);
+    assertThat(BatchHeader.recordCount(batch, 0)).isEqualTo(2);
+    assertThat(batch.remaining()).isEqualTo(79);
   }
 
   @Test
@@ -117,10 +115,10 @@ class BatchWriterTest {
   @Test
   void batchNeverHoldsMoreRecordsThanTheBrokerTakes() {
     BatchWriter writer = new BatchWriter(Compression.NONE, 16 * MIB);
-    while (writer.tryAppend(0, null, null, List.of())) {
-      assertThat(writer.recordCount()).isLessThanOrEqualTo(BatchWriter.MAX_RECORDS);
+    for (int records = 1; writer.tryAppend(0, null, null, List.of()); records++) {
+      assertThat(records).isLessThanOrEqualTo(BatchWriter.MAX_RECORDS);
     }
-    assertThat(writer.recordCount()).isEqualTo(1_000_000);
+    assertThat(BatchHeader.recordCount(writer.build(-1, (short) -1, -1), 0)).isEqualTo(1_000_000);
   }
 
   @Test
@@ -142,7 +140,6 @@ class BatchWriterTest {
     assertThatThrownBy(() -> writer.tryAppend(-2, null, null, List.of()))
         .isInstanceOf(IllegalArgumentException.class)
         .hasMessageContaining("record timestamp -2 must be -1 (none) or non-negative");
-    assertThat(writer.recordCount()).isZero();
     assertThat(writer.estimatedBytes()).isEqualTo(61);
     assertThatThrownBy(() -> new BatchWriter(Compression.NONE, 60))
         .isInstanceOf(IllegalArgumentException.class)

@@ -125,7 +125,6 @@ class RecordBatchProperties {
     InvalidBatchException e = rejection(() -> BatchReader.records(batch, 64 << 10));
     if (e != null) {
       assertThat(e.code()).isEqualTo(ErrorCode.UNREADABLE_BATCH);
-      assertThat(e.nextOffset()).isEqualTo(BatchHeader.read(batch, 0).nextOffset());
       assertThat(e.getMessage()).isNotBlank();
     }
   }

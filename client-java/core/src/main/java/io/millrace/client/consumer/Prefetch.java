@@ -14,12 +14,11 @@ import org.jspecify.annotations.Nullable;
  *
  * <p>A consumer that processes several times {@code records} in 250 ms also reads ahead by that
  * amount, within {@code bytes}. Those records are only buffered, not delivered. Setting {@code
- * perPartition}, or {@code records} below the default, turns this off.
+ * records} below the default turns this off.
  *
  * @param records the maximum number of delivered but unacknowledged records over all partitions,
  *     including those queued for a worker, but not those that wait for or behind a retry. Keep it
  *     well above the number of workers. Default: 1,000.
- * @param perPartition the same limit for each partition. Default: 0, which means its fair share.
  * @param bytes the maximum compressed size of fetched but undelivered batches. Each request in
  *     flight may exceed it by one batch. The delivered records, including those that wait for or
  *     behind a retry, may take as much again, plus one batch per partition. A record that only
@@ -28,7 +27,7 @@ import org.jspecify.annotations.Nullable;
  * @param maxPollRecords the maximum number of records per poll, at most {@code records}. Default:
  *     500.
  */
-public record Prefetch(int records, int perPartition, long bytes, int maxPollRecords) {
+public record Prefetch(int records, long bytes, int maxPollRecords) {
 
   public static final int DEFAULT_RECORDS = 1_000;
   public static final long DEFAULT_BYTES = 32L << 20;
@@ -36,14 +35,13 @@ public record Prefetch(int records, int perPartition, long bytes, int maxPollRec
 
   public Prefetch {
     Checks.atLeast("prefetch records", records, 1);
-    Checks.atLeast("prefetch per partition", perPartition, 0);
     Checks.atLeast("prefetch bytes", bytes, 1);
     Checks.between("maxPollRecords", maxPollRecords, 1, records);
   }
 
   /** Returns a limit of {@code records}, with defaults for the other values. */
   public static Prefetch of(int records) {
-    return new Prefetch(records, 0, DEFAULT_BYTES, Math.min(records, DEFAULT_MAX_POLL_RECORDS));
+    return new Prefetch(records, DEFAULT_BYTES, Math.min(records, DEFAULT_MAX_POLL_RECORDS));
   }
 
   /** Reads the prefetch keys. {@code prefetch.records} defaults to at least two polls. */
@@ -52,33 +50,26 @@ public record Prefetch(int records, int perPartition, long bytes, int maxPollRec
         new Object() {
           @Nullable Integer records;
           @Nullable Integer maxPoll;
-          int perPartition;
           long bytes = DEFAULT_BYTES;
         };
     properties
         .integer("prefetch.records", value -> values.records = value)
-        .integer("prefetch.records.per.partition", value -> values.perPartition = value)
         .longValue("prefetch.bytes", value -> values.bytes = value)
         .integer("max.poll.records", value -> values.maxPoll = value);
     int twoPolls =
         values.maxPoll == null ? 0 : (int) Math.min(Integer.MAX_VALUE, 2L * values.maxPoll);
     int records = Objects.requireNonNullElse(values.records, Math.max(DEFAULT_RECORDS, twoPolls));
     int maxPoll = Objects.requireNonNullElse(values.maxPoll, of(records).maxPollRecords);
-    return new Prefetch(records, values.perPartition, values.bytes, maxPoll);
-  }
-
-  /** Returns a copy with another limit for each partition. */
-  public Prefetch withPerPartition(int perPartition) {
-    return new Prefetch(records, perPartition, bytes, maxPollRecords);
+    return new Prefetch(records, values.bytes, maxPoll);
   }
 
   /** Returns a copy with another limit for buffered bytes. */
   public Prefetch withBytes(long bytes) {
-    return new Prefetch(records, perPartition, bytes, maxPollRecords);
+    return new Prefetch(records, bytes, maxPollRecords);
   }
 
   /** Returns a copy with another limit for one poll. */
   public Prefetch withMaxPollRecords(int maxPollRecords) {
-    return new Prefetch(records, perPartition, bytes, maxPollRecords);
+    return new Prefetch(records, bytes, maxPollRecords);
   }
 }

@@ -97,9 +97,8 @@ public record ReaderConfig(
     }
 
     /**
-     * Sets the flow-control limits ({@code prefetch.records}, {@code
-     * prefetch.records.per.partition}, {@code prefetch.bytes} and {@code max.poll.records}). Each
-     * poll acknowledges the records of the previous one.
+     * Sets the flow-control limits ({@code prefetch.records}, {@code prefetch.bytes} and {@code
+     * max.poll.records}). Each poll acknowledges the records of the previous one.
      */
     public Builder prefetch(Prefetch prefetch) {
       this.prefetch = prefetch;

@@ -10,6 +10,7 @@ import io.millrace.client.internal.util.CallbackExecutor;
 import io.millrace.client.internal.util.Deadline;
 import io.millrace.client.internal.util.FatalErrorHandler;
 import io.millrace.common.Outcome;
+import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.TimeUnit;
 
 /**
@@ -100,6 +101,21 @@ public final class ClientContext {
   /** Creates the error for a call to a closed component, such as {@code "producer"}. */
   public ClientClosedException closedError(String component) {
     return errors.closedError("the " + component + " is closed", Outcome.NOT_DONE);
+  }
+
+  /**
+   * Waits for a close that another thread has begun. A callback does not wait, because that close
+   * may be waiting for the callback thread.
+   */
+  public void awaitOtherClose(CountDownLatch closeDone, long timeoutMillis) {
+    if (callbacks.onCallbackThread()) {
+      return;
+    }
+    try {
+      closeDone.await(timeoutMillis, TimeUnit.MILLISECONDS);
+    } catch (InterruptedException e) {
+      Thread.currentThread().interrupt();
+    }
   }
 
   private void shutDownAfter(Throwable error) {

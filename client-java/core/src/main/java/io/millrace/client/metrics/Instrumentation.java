@@ -4,6 +4,7 @@ import io.millrace.client.consumer.AsyncRecordHandler;
 import io.millrace.client.consumer.BatchHandler;
 import io.millrace.client.consumer.ConsumerRecord;
 import io.millrace.client.consumer.RecordHandler;
+import io.millrace.client.internal.handle.Handler;
 import io.millrace.client.internal.handle.HandlerCall;
 import io.millrace.client.internal.util.Checks;
 import io.millrace.client.internal.util.Futures;
@@ -54,6 +55,15 @@ public abstract class Instrumentation {
       }
       stage.whenComplete((value, failure) -> end.accept(Futures.unwrap(failure)));
       return stage;
+    }
+
+    /** Calls a blocking handler. The measurement ends when it returns or throws. */
+    <T> void duringCall(Handler.Blocking<T> handler, T input) throws Exception {
+      this.<CompletionStage<?>, Exception>during(
+          () -> {
+            handler.handle(input);
+            return HandlerCall.DONE;
+          });
     }
   }
 
@@ -113,23 +123,13 @@ public abstract class Instrumentation {
   /** Returns a handler that reports each call of the given one. */
   public <K, V> RecordHandler<K, V> handler(RecordHandler<K, V> handler) {
     Checks.notNull("handler", handler);
-    AsyncRecordHandler<K, V> blocking =
-        record -> {
-          handler.handle(record);
-          return HandlerCall.DONE;
-        };
-    return asyncHandler(blocking)::handle;
+    return record -> beginHandler(record).duringCall(handler::handle, record);
   }
 
   /** Returns a queue handler that reports each call of the given one. */
   public <K, V> QueueHandler<K, V> queueHandler(QueueHandler<K, V> handler) {
     Checks.notNull("handler", handler);
-    AsyncQueueHandler<K, V> blocking =
-        job -> {
-          handler.handle(job);
-          return HandlerCall.DONE;
-        };
-    return asyncQueueHandler(blocking)::handle;
+    return job -> beginHandler(job.record()).duringCall(handler::handle, job);
   }
 
   /**
@@ -151,11 +151,7 @@ public abstract class Instrumentation {
     Checks.notNull("handler", handler);
     return batch ->
         beginHandler(Owner.UNNAMED, batch.stream().map(recordOf).toList())
-            .<CompletionStage<?>, Exception>during(
-                () -> {
-                  handler.handle(batch);
-                  return HandlerCall.DONE;
-                });
+            .duringCall(handler::handle, batch);
   }
 
   /** Like {@link #handler}. A call lasts until its stage completes. */

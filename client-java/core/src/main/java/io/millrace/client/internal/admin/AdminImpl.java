@@ -1,7 +1,5 @@
 package io.millrace.client.internal.admin;
 
-import static java.util.Objects.requireNonNull;
-
 import com.google.protobuf.Message;
 import io.millrace.client.admin.Admin;
 import io.millrace.client.admin.ClusterDescription;
@@ -205,15 +203,12 @@ public final class AdminImpl implements Admin {
   public CompletableFuture<Long> deleteRecords(TopicPartition partition, long before) {
     Checks.notNull("partition", partition);
     Checks.atLeast("before", before, 0);
-    var entry = DeleteRecordsPartition.newBuilder().setPartition(partition.partition());
-    var results =
-        requests.toLeaders(
-            DELETE_RECORDS,
-            List.of(partition),
-            context.newDeadline(),
-            (target, topicId) -> entry.setTopicId(topicId).setBefore(before).build());
-    return deliver(
-        requireNonNull(results.get(partition)).thenApply(result -> result.getLogStartOffset()));
+    var entry =
+        DeleteRecordsPartition.newBuilder().setPartition(partition.partition()).setBefore(before);
+    var result =
+        requests.toLeader(
+            DELETE_RECORDS, partition, context.newDeadline(), id -> entry.setTopicId(id).build());
+    return deliver(result.thenApply(DeleteRecordsResult::getLogStartOffset));
   }
 
   @Override

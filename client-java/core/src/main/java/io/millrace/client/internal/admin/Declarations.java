@@ -43,7 +43,8 @@ final class Declarations {
       }
     }
 
-    void requireUnless(boolean tolerated, String setting, Object declared, Object actual) {
+    /** A difference fails the declaration. If it is {@code tolerated}, it is only reported. */
+    void requireOrTolerate(boolean tolerated, String setting, Object declared, Object actual) {
       if (!tolerated) {
         require(setting, declared, actual);
       }
@@ -151,19 +152,19 @@ final class Declarations {
   static void check(QueueSpec declared, QueueSpec queue, boolean altered) {
     var compare = new Comparison(ErrorCode.QUEUE_EXISTS, "queue", queue.name());
     compare.require("topic", declared.topic(), queue.topic());
-    compare.requireUnless(
+    compare.requireOrTolerate(
         altered && queue.ordered(), "ordered", declared.ordered(), queue.ordered());
-    compare.requireUnless(
+    compare.requireOrTolerate(
         altered && queue.blockKeyOnFailure(),
         "blockKeyOnFailure",
         declared.blockKeyOnFailure(),
         queue.blockKeyOnFailure());
-    compare.requireUnless(
+    compare.requireOrTolerate(
         altered && queue.filters().stream().allMatch(filter -> passesAll(filter, declared)),
         "filters",
         inFixedOrder(declared.filters()),
         inFixedOrder(queue.filters()));
-    compare.requireUnless(
+    compare.requireOrTolerate(
         !queue.dedupWindow().isZero() && (altered || !declared.dedupWindow().isZero()),
         "dedupWindow",
         declared.dedupWindow().toMillis(),

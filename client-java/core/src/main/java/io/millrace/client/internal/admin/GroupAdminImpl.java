@@ -70,11 +70,7 @@ public final class GroupAdminImpl implements GroupAdmin {
           .thenComparingInt(OffsetFetchResult::getPartition);
 
   /** The results from all brokers that responded, and a message for each that did not. */
-  private record Responses<T>(List<T> results, Map<Integer, String> errorsByBroker) {
-    List<String> errors() {
-      return List.copyOf(errorsByBroker.values());
-    }
-  }
+  private record Responses<T>(List<T> results, List<String> errors) {}
 
   private final ClientContext context;
   private final RequestDriver requests;
@@ -237,13 +233,8 @@ public final class GroupAdminImpl implements GroupAdmin {
             ClaimResponse::getResultsList,
             ClaimResult::getError);
     var entry = ClaimPartition.newBuilder().setEpoch(epoch).setStart(StartPolicy.START_EARLIEST);
-    var results =
-        requests.toLeaders(
-            format,
-            List.of(partition),
-            deadline,
-            (same, topicId) -> entry.setTopicId(topicId).setPartition(same.partition()).build());
-    return requireNonNull(results.get(partition));
+    entry.setPartition(partition.partition());
+    return requests.toLeader(format, partition, deadline, id -> entry.setTopicId(id).build());
   }
 
   /**
@@ -312,10 +303,8 @@ public final class GroupAdminImpl implements GroupAdmin {
             (ctx, entries) -> request.clone().setContext(ctx).addAllPartitions(entries).build(),
             List::of,
             GroupAdminImpl::firstError);
-    return requireNonNull(
-            requests
-                .toLeaders(format, List.of(partition), deadline, GroupAdminImpl::entry)
-                .get(partition))
+    return requests
+        .toLeader(format, partition, deadline, id -> entry(partition, id))
         .thenCompose(
             page -> {
               found.addAll(page.getResultsList());
@@ -370,7 +359,7 @@ public final class GroupAdminImpl implements GroupAdmin {
 
   private static <T> Responses<T> collect(Map<Integer, CompletableFuture<List<T>>> completed) {
     List<T> results = new ArrayList<>();
-    Map<Integer, String> errors = new TreeMap<>();
+    List<String> errors = new ArrayList<>();
     for (var call : completed.entrySet()) {
       try {
         results.addAll(call.getValue().join());
@@ -379,14 +368,12 @@ public final class GroupAdminImpl implements GroupAdmin {
           throw error;
         }
 
-        errors.put(
-            call.getKey(),
-            "broker " + call.getKey() + ": " + requireNonNull(e.getCause()).getMessage());
+        errors.add("broker " + call.getKey() + ": " + requireNonNull(e.getCause()).getMessage());
       }
     }
     if (!errors.isEmpty() && errors.size() == completed.size()) {
-      throw new MillraceException(ErrorCode.UNREACHABLE, String.join("; ", errors.values()));
+      throw new MillraceException(ErrorCode.UNREACHABLE, String.join("; ", errors));
     }
-    return new Responses<>(results, errors);
+    return new Responses<>(results, List.copyOf(errors));
   }
 }

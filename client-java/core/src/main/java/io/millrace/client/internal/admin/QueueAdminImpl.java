@@ -1,7 +1,5 @@
 package io.millrace.client.internal.admin;
 
-import static java.util.Objects.requireNonNull;
-
 import com.google.protobuf.Message;
 import io.millrace.client.admin.QueueAdmin;
 import io.millrace.client.admin.QueueChange;
@@ -272,7 +270,6 @@ final class QueueAdminImpl implements QueueAdmin {
             (ctx, entries) -> request.build(ctx, partition),
             List::of,
             response -> ErrorInfo.getDefaultInstance());
-    return requireNonNull(
-        requests.toLeaders(format, List.of(target), deadline, (tp, id) -> tp).get(target));
+    return requests.toLeader(format, target, deadline, id -> target);
   }
 }

@@ -30,9 +30,6 @@ final class FairCredit {
 
   private static final int RESERVE_DIVISOR = 8;
 
-  /** Keeps the minimum from rounding down to zero when very many partitions are assigned. */
-  private static final int MAX_RESERVE_SLOTS = 64;
-
   private final long share;
   private final long minimum;
   private final long maxReserve;
@@ -45,13 +42,12 @@ final class FairCredit {
     int limit = state.prefetch.records();
     Collection<Cursor> cursors = state.cursors.values();
     long[] demands = cursors.stream().mapToLong(Cursor::demand).filter(d -> d > 0).toArray();
-    int cap = state.prefetch.perPartition() == 0 ? limit : state.prefetch.perPartition();
-    share = Math.min(cap, maxMinShare(limit, demands));
+    share = maxMinShare(limit, demands);
     free = limit - state.unacknowledged();
 
     int partitions = Math.max(1, Math.max(cursors.size(), state.expectedPartitions));
     maxReserve = limit / RESERVE_DIVISOR;
-    minimum = maxReserve / Math.min(partitions, MAX_RESERVE_SLOTS);
+    minimum = Math.max(1, maxReserve / partitions);
     unusedMinimums = partitions * minimum;
     freeBytes = state.prefetch.bytes() / 2;
     byteShare = freeBytes / partitions;

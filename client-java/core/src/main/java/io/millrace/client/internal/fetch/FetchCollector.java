@@ -2,12 +2,10 @@ package io.millrace.client.internal.fetch;
 
 import static java.util.Objects.requireNonNull;
 
-import io.millrace.client.consumer.ConsumerRecord;
 import io.millrace.client.consumer.ReaderConfig;
 import io.millrace.client.errors.UnreadableBatchException;
 import io.millrace.common.ErrorCode;
 import io.millrace.common.MillraceException;
-import io.millrace.common.TopicPartition;
 import io.millrace.protocol.batch.BatchReader;
 import io.millrace.protocol.batch.InvalidBatchException;
 import io.millrace.protocol.batch.RecordView;
@@ -156,25 +154,13 @@ final class FetchCollector {
       Fetcher.Verdict verdict =
           record.offset() < position ? Fetcher.Verdict.SKIP : handle.filter().check(record);
       if (verdict == Fetcher.Verdict.DELIVER) {
-        out.add(new Fetcher.Delivery(handle, toConsumerRecord(handle.partition(), record)));
+        out.add(new Fetcher.Delivery(handle, Fetcher.toConsumerRecord(handle.partition(), record)));
       } else if (verdict == Fetcher.Verdict.PAUSE) {
         return true;
       }
       records.removeFirst();
     }
     return false;
-  }
-
-  private static ConsumerRecord<byte[], byte[]> toConsumerRecord(
-      TopicPartition tp, RecordView record) {
-    return new ConsumerRecord<>(
-        tp.topic(),
-        tp.partition(),
-        record.offset(),
-        record.timestamp(),
-        record.key(),
-        record.value(),
-        record.headers());
   }
 
   /** Fetching again cures corruption in transit or on the disk of a single replica. */

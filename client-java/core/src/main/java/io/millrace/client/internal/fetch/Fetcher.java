@@ -107,6 +107,19 @@ public final class Fetcher {
     return array == null ? 0 : array.length;
   }
 
+  /** Returns a record of a batch together with the partition that it was read from. */
+  public static ConsumerRecord<byte[], byte[]> toConsumerRecord(
+      TopicPartition tp, RecordView record) {
+    return new ConsumerRecord<>(
+        tp.topic(),
+        tp.partition(),
+        record.offset(),
+        record.timestamp(),
+        record.key(),
+        record.value(),
+        record.headers());
+  }
+
   /** Starts fetching a claimed partition at {@code offset}, replacing any earlier handle for it. */
   public Handle add(
       TopicPartition partition, ByteString topicId, long offset, long claimEpoch, Filter filter) {

@@ -24,8 +24,8 @@ final class ReadAhead {
 
   ReadAhead(Prefetch prefetch) {
     limit = prefetch.records();
-    // An application that tightens the limits wants few records in the client.
-    enabled = limit >= Prefetch.DEFAULT_RECORDS && prefetch.perPartition() == 0;
+    // An application that lowers the limit wants few records in the client.
+    enabled = limit >= Prefetch.DEFAULT_RECORDS;
   }
 
   void delivered(int records, long nowNanos) {

@@ -50,15 +50,27 @@ final class CoordinatorClient {
   private static final long RESPONSE_GRACE_MILLIS = 1_000;
   private static final long LEAVE_TIMEOUT_MILLIS = 2_000;
 
+  private enum State {
+    /** The session has not started. */
+    NEW,
+    /** A heartbeat is in flight, or about to be sent. */
+    ACTIVE,
+    /**
+     * A heartbeat has failed, or no coordinator is known. A timer makes the client active again.
+     */
+    BACKING_OFF,
+    /** The session has ended. Late responses are ignored. */
+    STOPPED
+  }
+
   private final GroupSession session;
   private final ConsumerConfig config;
   private final Membership membership;
   private final MetadataCache metadata;
 
-  private boolean running;
+  private State state = State.NEW;
   private boolean hasJoined;
-  private boolean urgent;
-  private boolean backingOff;
+  private boolean hasChangeToReport;
   private int inFlight;
   private int failures;
   private int idleResponses;
@@ -74,23 +86,23 @@ final class CoordinatorClient {
   }
 
   void start() {
-    running = true;
+    state = State.ACTIVE;
     heartbeatNow();
   }
 
   void stop() {
-    running = false;
+    state = State.STOPPED;
   }
 
   void heartbeatNow() {
-    urgent = true;
+    hasChangeToReport = true;
     session.schedule(this::maybeSend, 0);
   }
 
   private void maybeSend() {
     // A closing member that was removed must not rejoin and be assigned partitions again.
     boolean finished = session.isClosing() && !membership.isJoined();
-    if (!running || finished || backingOff || inFlight > (urgent ? 1 : 0)) {
+    if (state != State.ACTIVE || finished || inFlight > (hasChangeToReport ? 1 : 0)) {
       return;
     }
     ClusterView view = metadata.view();
@@ -105,7 +117,7 @@ final class CoordinatorClient {
       return;
     }
     inFlight++;
-    urgent = false;
+    hasChangeToReport = false;
     coordinator = address;
     Heartbeat heartbeat = membership.next();
     ResponseHandler<GroupHeartbeatResponse> handler =
@@ -141,7 +153,7 @@ final class CoordinatorClient {
         () -> {
           inFlight--;
           // A late response from a former coordinator could contradict the current one.
-          if (running && sender.equals(coordinator)) {
+          if (state != State.STOPPED && sender.equals(coordinator)) {
             action.run();
           }
           maybeSend();
@@ -210,12 +222,16 @@ final class CoordinatorClient {
     LOG.debug("Group {}: retrying the heartbeat after {}", config.group(), error);
     lastError = error;
     failures++;
-    backingOff = true;
+    if (state == State.ACTIVE) { // Applying the error may have stopped the session.
+      state = State.BACKING_OFF;
+    }
     session.lock.defer(metadata::refreshSoon);
     session.schedule(
         () -> {
-          backingOff = false;
-          maybeSend();
+          if (state == State.BACKING_OFF) {
+            state = State.ACTIVE;
+            maybeSend();
+          }
         },
         delayNanos);
   }
@@ -289,13 +305,10 @@ final class CoordinatorClient {
   }
 
   boolean hasProblem() {
-    return !lastError.isEmpty();
+    return state != State.STOPPED && !lastError.isEmpty();
   }
 
   String health() {
-    if (!running) {
-      return "out of the group until timed-out handlers return";
-    }
     if (!membership.isJoined()) {
       return lastError.isEmpty() ? "joining" : "joining (" + lastError + ")";
     }

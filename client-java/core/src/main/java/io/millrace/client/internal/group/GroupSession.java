@@ -12,7 +12,6 @@ import io.millrace.client.consumer.ReaderConfig;
 import io.millrace.client.consumer.RebalanceListener;
 import io.millrace.client.errors.AuthenticationException;
 import io.millrace.client.errors.AuthorizationException;
-import io.millrace.client.errors.ClientClosedException;
 import io.millrace.client.errors.UnknownTopicException;
 import io.millrace.client.internal.ClientContext;
 import io.millrace.client.internal.fetch.Fetcher;
@@ -30,7 +29,6 @@ import io.millrace.client.internal.util.SessionLock;
 import io.millrace.client.internal.util.Ticks;
 import io.millrace.common.ErrorCode;
 import io.millrace.common.MillraceException;
-import io.millrace.common.Outcome;
 import io.millrace.common.TopicPartition;
 import io.millrace.protocol.batch.RecordView;
 import io.millrace.protocol.message.ClaimResult;
@@ -122,9 +120,7 @@ public final class GroupSession implements Session {
     Prefetch prefetch = config.prefetch();
     if (batchSize > 1 && prefetch.records() == Prefetch.DEFAULT_RECORDS) {
       int records = Math.max(prefetch.records(), 2 * batchSize * config.workers());
-      prefetch =
-          new Prefetch(
-              records, prefetch.perPartition(), prefetch.bytes(), prefetch.maxPollRecords());
+      prefetch = new Prefetch(records, prefetch.bytes(), prefetch.maxPollRecords());
     }
 
     this.context = context;
@@ -192,11 +188,6 @@ public final class GroupSession implements Session {
   private CompletableFuture<Void> leaveGroup() {
     apply(membership.removed());
     return coordinator.leave();
-  }
-
-  /** Reports a change to the coordinator without waiting for the next regular heartbeat. */
-  private void heartbeatNow() {
-    coordinator.heartbeatNow();
   }
 
   void apply(Membership.Changes changes) {
@@ -336,7 +327,7 @@ public final class GroupSession implements Session {
     membership.released(assignment.id(), assignment.claimEpoch()).forEach(this::claim);
     fetcher.expectPartitions(membership.held());
 
-    heartbeatNow();
+    coordinator.heartbeatNow();
   }
 
   private void closeAsLost(AssignedPartition partition) {
@@ -403,7 +394,7 @@ public final class GroupSession implements Session {
         String message = missingTopic(topic);
         LOG.warn("Group {}: {}", config.group(), message);
         reportError(new UnknownTopicException(topic, message));
-        heartbeatNow();
+        coordinator.heartbeatNow();
       }
     }
   }
@@ -504,7 +495,7 @@ public final class GroupSession implements Session {
       partition.waitingSinceNanos = Ticks.now();
       LOG.error("Group {}: stopped consuming {}", config.group(), partition, error);
       reportError(error);
-      heartbeatNow();
+      coordinator.heartbeatNow();
     }
   }
 
@@ -776,11 +767,7 @@ public final class GroupSession implements Session {
   @Override
   public void fail(Throwable cause) {
     if (!stopped) {
-      fatalError =
-          cause instanceof MillraceException error
-              ? error
-              : new ClientClosedException(
-                  "the consumer stopped after a fatal error: " + cause, Outcome.NOT_DONE, cause);
+      fatalError = Session.errorOf(cause);
       stop();
       reportError(fatalError);
       if (!context.errors().hasFailed()) {

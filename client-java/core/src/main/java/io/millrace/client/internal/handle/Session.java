@@ -1,6 +1,9 @@
 package io.millrace.client.internal.handle;
 
+import io.millrace.client.errors.ClientClosedException;
 import io.millrace.client.internal.util.SessionLock;
+import io.millrace.common.MillraceException;
+import io.millrace.common.Outcome;
 import java.util.concurrent.CompletionStage;
 
 /** A consumer's membership in a group or its leases in a queue, as far as a close needs them. */
@@ -25,4 +28,12 @@ public interface Session {
 
   /** Completes after a failure, and possibly after a close. */
   CompletionStage<Void> whenStopped();
+
+  /** Returns the error that the application sees after a session has failed with this cause. */
+  static MillraceException errorOf(Throwable cause) {
+    return cause instanceof MillraceException error
+        ? error
+        : new ClientClosedException(
+            "the consumer stopped after a fatal error: " + cause, Outcome.NOT_DONE, cause);
+  }
 }

@@ -200,6 +200,16 @@ public final class RequestDriver {
     return results;
   }
 
+  /** Like {@link #toLeaders}, for one partition. {@code entry} receives the topic id. */
+  public <E, T> CompletableFuture<T> toLeader(
+      PartitionCall.Format<E, ?, T> format,
+      TopicPartition partition,
+      Deadline deadline,
+      Function<ByteString, E> entry) {
+    var results = toLeaders(format, List.of(partition), deadline, (same, id) -> entry.apply(id));
+    return requireNonNull(results.get(partition));
+  }
+
   /**
    * Retries an idempotent sequence of requests as a whole. The steps must use the same deadline.
    */

@@ -136,7 +136,9 @@ final class PartitionQueue {
       return AppendResult.RETIRED;
     }
     long timestamp = record.timestampMillis() == null ? nowMillis : record.timestampMillis();
-    // A fast producer fills the buffer before a stall shows, so a waiting batch counts too.
+    // When the buffer is nearly full, take no record for a partition that has stalled or has
+    // several
+    // unsent batches. A fast producer could otherwise fill the buffer before a stall is detected.
     if (!force && (stalled || batches.size() > 1) && budget.isNearlyFull()) {
       return AppendResult.NO_MEMORY;
     }
@@ -223,11 +225,8 @@ final class PartitionQueue {
   }
 
   synchronized List<ProducerBatch> pollCreatedBefore(long nanos) {
-    List<ProducerBatch> old = List.of();
+    List<ProducerBatch> old = new ArrayList<>();
     while (!batches.isEmpty() && batches.peekFirst().createdNanos < nanos) {
-      if (old.isEmpty()) {
-        old = new ArrayList<>();
-      }
       old.add(batches.pollFirst());
     }
     return old;

@@ -196,7 +196,7 @@ public final class ProducerImpl<K, V> implements Producer<K, V> {
   public void close(Duration timeout) {
     long timeoutMillis = Checks.millis("timeout", timeout, 0);
     if (!closing.compareAndSet(false, true)) {
-      awaitOtherClose(timeoutMillis);
+      context.awaitOtherClose(closeDone, timeoutMillis);
       return;
     }
 
@@ -217,17 +217,6 @@ public final class ProducerImpl<K, V> implements Producer<K, V> {
     closeDone.countDown();
     onClose.accept(this);
     if (interrupted) {
-      Thread.currentThread().interrupt();
-    }
-  }
-
-  private void awaitOtherClose(long timeoutMillis) {
-    if (context.callbacks().onCallbackThread()) {
-      return;
-    }
-    try {
-      closeDone.await(timeoutMillis, TimeUnit.MILLISECONDS);
-    } catch (InterruptedException e) {
       Thread.currentThread().interrupt();
     }
   }

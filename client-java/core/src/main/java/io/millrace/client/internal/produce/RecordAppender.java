@@ -148,7 +148,8 @@ final class RecordAppender {
       long recordBytes,
       CompletableFuture<RecordMetadata> future) {
     long memory = recordBytes + ProducerBatch.RECORD_OVERHEAD_BYTES;
-    // A topic that may never appear leaves as much space to the others as it takes.
+    // Buffer no more for this topic once its waiting records take as much memory as is still free.
+    // The topic may never be created, and the others need the space.
     long waitingBytes = route.waitingBytes();
     if (waitingBytes > 0 && waitingBytes >= budget.limit() - budget.used()) {
       if (callbacks.onCallbackThread() && metadata.reportedUnknownNanos(route.topic()) >= 0) {
@@ -271,12 +272,9 @@ final class RecordAppender {
   private void checkKey(TopicRoute.Resolved resolved, ProducerRecord<byte[], byte[]> record) {
     if (record.key() == null && leaders(resolved).requiresKeys()) {
       metadata.refreshSoon(); // The topic's cleanup policy may have changed.
-      throw BrokerErrorException.toPublic(
-          ErrorCode.INVALID_BATCH,
+      throw invalidRecord(
           "the record for topic '%s' has no key, which a compacted topic requires"
-              .formatted(record.topic()),
-          Outcome.NOT_DONE,
-          null);
+              .formatted(record.topic()));
     }
   }
 
@@ -292,13 +290,10 @@ final class RecordAppender {
         Math.max(BatchValidator.Limits.DAY_MILLIS, leaders(resolved).maxTimestampAheadMillis());
     if (timestamp > nowMillis + maxAhead) {
       metadata.refreshSoon(); // The limit may have been raised.
-      throw BrokerErrorException.toPublic(
-          ErrorCode.INVALID_BATCH,
+      throw invalidRecord(
           ("timestamp %s is more than %s ms ahead; check that it is in milliseconds, or raise"
                   + " max-timestamp-ahead of topic '%s'")
-              .formatted(timestamp, maxAhead, record.topic()),
-          Outcome.NOT_DONE,
-          null);
+              .formatted(timestamp, maxAhead, record.topic()));
     }
   }
 
@@ -307,7 +302,8 @@ final class RecordAppender {
     if (BatchValidator.hasTooManyHeaders(record.headers())) {
       throw new RecordTooLargeException(BatchValidator.tooManyHeaders(record.headers().size()));
     }
-    // The topic has accepted the original of a copy, perhaps compressed, so the leader decides.
+    // Leave the size of a dead letter or a redriven record to the leader. Its original was
+    // accepted, perhaps only because it was compressed.
     if (isTooLarge(recordBytes, resolved.view())
         && isTooLarge(recordBytes, leaders(resolved))
         && !BatchValidator.isCopy(record.headers())) {
@@ -321,6 +317,11 @@ final class RecordAppender {
   private static boolean isTooLarge(long recordBytes, TopicView topic) {
     long limit = topic.maxRecordBytes();
     return limit != 0 && recordBytes + BatchHeader.SIZE > limit + BatchValidator.OVERHEAD_BYTES;
+  }
+
+  /** Returns the error with which the broker would reject the record. */
+  private static MillraceException invalidRecord(String text) {
+    return BrokerErrorException.toPublic(ErrorCode.INVALID_BATCH, text, Outcome.NOT_DONE, null);
   }
 
   private BufferFullException bufferFull() {

@@ -61,7 +61,6 @@ final class RouteResolver {
       MemoryBudget budget,
       Map<String, TopicRoute> routes,
       Sender sender) {
-
     this.config = config;
     this.metadata = context.metadata();
     this.budget = budget;
@@ -88,44 +87,47 @@ final class RouteResolver {
     return oldest;
   }
 
+  /** Moves each waiting route on, as far as the metadata allows; see {@link TopicRoute.State}. */
   void resolve(long now) {
-    unresolved.removeIf(TopicRoute::isRetired);
     for (Iterator<TopicRoute> i = unresolved.iterator(); i.hasNext(); ) {
       TopicRoute route = i.next();
-      if (route.queues().length > 0) {
-        if (tryResume(route)) {
-          i.remove();
-        } else {
-          expire(route, now);
-        }
-        continue;
-      }
-      TopicView view = metadata.view().topic(route.topic());
-      if (view != null && view.partitions() > 0) {
-        open(route, view);
+      boolean done =
+          switch (route.state()) {
+            case UNRESOLVED, MISSING -> tryOpen(route, now);
+            case SUSPENDED -> tryResume(route, now);
+            case OPEN, RETIRED -> true;
+          };
+      if (done) {
         i.remove();
-        continue;
-      }
-      long since = route.oldestNanos();
-      MillraceException error =
-          since == Ticks.NEVER ? null : metadata.topicError(route.topic(), since);
-      if (error != null && !(error instanceof UnknownTopicException)) {
-        routes.remove(route.topic(), route);
-        outcomes.failAll(route, budget, outcome -> error);
-        i.remove();
-      } else {
-        metadata.track(route.topic());
-        if (error != null) {
-          expireMissing(route, now, error);
-        }
-        logLongWait(route, now, error);
-        expire(route, now);
-        if (metadata.reportedUnknownNanos(route.topic()) >= 0 && route.retireIfEmpty()) {
-          fail(route, "topic '" + route.topic() + "' does not exist");
-          i.remove();
-        }
       }
     }
+  }
+
+  /** Returns false if a route without queues has to wait longer. */
+  private boolean tryOpen(TopicRoute route, long now) {
+    TopicView view = metadata.view().topic(route.topic());
+    if (view != null && view.partitions() > 0) {
+      open(route, view);
+      return true;
+    }
+    long since = route.oldestNanos();
+    MillraceException error =
+        since == Ticks.NEVER ? null : metadata.topicError(route.topic(), since);
+    if (error instanceof UnknownTopicException) {
+      expireMissing(route, now, error);
+    } else if (error != null) {
+      routes.remove(route.topic(), route);
+      outcomes.failAll(route, budget, outcome -> error);
+      return true;
+    }
+    metadata.track(route.topic());
+    logLongWait(route, now, error);
+    expire(route, now);
+    if (metadata.reportedUnknownNanos(route.topic()) >= 0 && route.retireIfEmpty()) {
+      fail(route, "topic '" + route.topic() + "' does not exist");
+      return true;
+    }
+    return false;
   }
 
   /**
@@ -133,9 +135,11 @@ final class RouteResolver {
    * transaction does not wait, because it holds back the readers of its other topics.
    */
   private void expireMissing(TopicRoute route, long now, MillraceException error) {
-    if (route.missingSinceNanos == Ticks.NEVER) {
+    if (route.state() == TopicRoute.State.UNRESOLVED) {
       route.missingSinceNanos = now;
-      budget.wakeWaiters(); // A callback does not wait for the space of a missing topic.
+      // Wake the sends that wait for buffer space. One that a callback has made to this topic now
+      // fails, because its wait would delay the results of all other topics.
+      budget.wakeWaiters();
     }
     long timeout = config.deliveryTimeout().toNanos();
     long maxBlock =
@@ -166,7 +170,15 @@ final class RouteResolver {
   }
 
   /** Returns false if a suspended route has to wait longer. */
-  private boolean tryResume(TopicRoute route) {
+  private boolean tryResume(TopicRoute route, long now) {
+    if (resumeQueues(route)) {
+      return true;
+    }
+    expire(route, now);
+    return false;
+  }
+
+  private boolean resumeQueues(TopicRoute route) {
     boolean refreshed = metadata.isRefreshedSince(route.suspendedNanos());
     TopicView view = metadata.view().topic(route.topic());
     PartitionQueue[] queues = route.queues();

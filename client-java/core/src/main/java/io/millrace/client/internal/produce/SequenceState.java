@@ -320,13 +320,10 @@ final class SequenceState {
 
   /** Returns the batches in flight to a broker other than the leader. */
   List<ProducerBatch> inFlightElsewhere(int leader) {
-    List<ProducerBatch> elsewhere = List.of();
+    List<ProducerBatch> elsewhere = new ArrayList<>();
     for (ProducerBatch batch : unresolved) {
       ProduceAttempt attempt = batch.attempt;
       if (attempt != null && attempt.broker != leader) {
-        if (elsewhere.isEmpty()) {
-          elsewhere = new ArrayList<>();
-        }
         elsewhere.add(batch);
       }
     }
@@ -346,12 +343,9 @@ final class SequenceState {
 
   /** Returns the batches that are waiting for a retry and were created before the given time. */
   List<ProducerBatch> waitingSinceBefore(long nanos) {
-    List<ProducerBatch> old = List.of();
+    List<ProducerBatch> old = new ArrayList<>();
     for (ProducerBatch batch : unresolved) {
       if (batch.createdNanos < nanos && !batch.inFlight()) {
-        if (old.isEmpty()) {
-          old = new ArrayList<>();
-        }
         old.add(batch);
       }
     }

@@ -32,6 +32,31 @@ final class TopicRoute {
   /** A batch must hold at least a header and a few records. */
   private static final int MIN_BATCH_BYTES = 256;
 
+  /**
+   *
+   *
+   * <pre>
+   * UNRESOLVED --- the brokers lack the topic ---&gt; MISSING
+   *     |                                             |
+   *     +------------&gt; OPEN &lt;--- it is created -------+
+   *                    |  ^
+   *     it has changed v  | its queues are confirmed or replaced
+   *                  SUSPENDED --- it was deleted ---&gt; UNRESOLVED
+   * </pre>
+   */
+  enum State {
+    /** Records wait for the topic's metadata. */
+    UNRESOLVED,
+    /** Records wait for the topic to be created. */
+    MISSING,
+    /** Records go straight to the partition queues. */
+    OPEN,
+    /** New records wait, while the queues finish the batches whose outcome is unknown. */
+    SUSPENDED,
+    /** Follows any state. The route has been removed, and takes no records. */
+    RETIRED
+  }
+
   /** The topic's metadata at the time it was resolved, and a queue for each partition. */
   record Resolved(TopicView view, PartitionQueue[] queues) {}
 
@@ -86,6 +111,18 @@ final class TopicRoute {
 
   String topic() {
     return topic;
+  }
+
+  /** Sender thread only. */
+  State state() {
+    if (retired) {
+      return State.RETIRED;
+    } else if (resolved != null) {
+      return State.OPEN;
+    } else if (queues.length > 0) {
+      return State.SUSPENDED;
+    }
+    return missingSinceNanos == Ticks.NEVER ? State.UNRESOLVED : State.MISSING;
   }
 
   /** Returns true after the topic was deleted, the transaction ended or the producer closed. */

@@ -1,24 +1,16 @@
 package io.millrace.client.internal.queue;
 
 import io.millrace.client.consumer.ConsumerRecord;
-import io.millrace.client.internal.handle.RecordDecoder;
 import io.millrace.client.internal.util.Checks;
 import io.millrace.client.queue.QueueRecord;
 import io.millrace.common.QueueHeaders;
 import io.millrace.protocol.message.SettleAction;
-import java.io.IOException;
 import java.time.Duration;
 import java.util.concurrent.CompletableFuture;
 
 /** A deserialized {@link Delivery}, as the application sees it. */
 record LeasedRecord<K, V>(QueueSession session, Delivery delivery, ConsumerRecord<K, V> record)
     implements QueueRecord<K, V> {
-
-  /** Runs the application's serdes, so the caller must hold no lock. */
-  static <K, V> QueueRecord<K, V> decode(
-      QueueSession session, Delivery delivery, RecordDecoder<K, V> decoder) throws IOException {
-    return new LeasedRecord<>(session, delivery, decoder.decode(delivery.record, delivery.count));
-  }
 
   @Override
   public int deliveryCount() {

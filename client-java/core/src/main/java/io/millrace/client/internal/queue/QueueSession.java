@@ -5,7 +5,6 @@ import static java.util.Objects.requireNonNull;
 import io.millrace.client.consumer.ConsumerStats;
 import io.millrace.client.consumer.FailureHeaders;
 import io.millrace.client.consumer.FailureKind;
-import io.millrace.client.errors.ClientClosedException;
 import io.millrace.client.errors.LeaseLostException;
 import io.millrace.client.internal.ClientContext;
 import io.millrace.client.internal.handle.Counters;
@@ -855,11 +854,7 @@ final class QueueSession implements RecordSource<Delivery>, Session {
     if (closing && cause instanceof MillraceException) {
       return;
     }
-    MillraceException error =
-        cause instanceof MillraceException e
-            ? e
-            : new ClientClosedException(
-                "the consumer stopped after a fatal error: " + cause, Outcome.NOT_DONE, cause);
+    MillraceException error = Session.errorOf(cause);
     fatalError = error;
     beginClose();
     LOG.error(

@@ -75,7 +75,9 @@ public final class QueueWorkers<K, V> extends Workers<Delivery, QueueRecord<K, V
 
   @Override
   protected @Nullable QueueRecord<K, V> decode(Delivery delivery) throws IOException {
-    return delivery.settled ? null : LeasedRecord.decode(session, delivery, decoder);
+    return delivery.settled
+        ? null
+        : new LeasedRecord<>(session, delivery, decoder.decode(delivery.record, delivery.count));
   }
 
   @Override

@@ -1,8 +1,8 @@
 package io.millrace.client.internal.queue;
 
-import io.millrace.client.consumer.ConsumerRecord;
 import io.millrace.client.errors.UnknownTopicException;
 import io.millrace.client.internal.ClientContext;
+import io.millrace.client.internal.fetch.Fetcher;
 import io.millrace.client.internal.group.GroupErrors;
 import io.millrace.client.internal.metadata.MetadataCache;
 import io.millrace.client.internal.metadata.TopicView;
@@ -15,6 +15,7 @@ import io.millrace.client.internal.util.Ticks;
 import io.millrace.common.ErrorCode;
 import io.millrace.common.MillraceException;
 import io.millrace.common.Outcome;
+import io.millrace.common.TopicPartition;
 import io.millrace.protocol.batch.BatchReader;
 import io.millrace.protocol.batch.InvalidBatchException;
 import io.millrace.protocol.batch.RecordView;
@@ -377,21 +378,13 @@ final class Receiver {
       for (AcquiredRange acquired : response.getAcquiredList()) {
         ranges.put(acquired.getRange().getFirst(), acquired);
       }
+      var partition = new TopicPartition(queue.getTopic(), response.getPartition());
       List<Delivery> deliveries = new ArrayList<>();
       for (ByteBuffer batch : BatchReader.split(payload.nioBuffer())) {
         for (RecordView view : BatchReader.records(batch, MAX_DECOMPRESSED_BYTES)) {
-          var record =
-              new ConsumerRecord<>(
-                  queue.getTopic(),
-                  response.getPartition(),
-                  view.offset(),
-                  view.timestamp(),
-                  view.key(),
-                  view.value(),
-                  view.headers());
           deliveries.add(
               new Delivery(
-                  record,
+                  Fetcher.toConsumerRecord(partition, view),
                   request.getLease(),
                   ranges.floorEntry(view.offset()).getValue(),
                   response.getPriority(),

@@ -36,7 +36,7 @@ final class PropertyKeys {
       topics topic.patterns group.id group.instance.id group.remote.assignor auto.offset.reset
       session.timeout.ms auto.commit.interval.ms ack.mode ordering workers data.loss.policy
       release.timeout.ms handler.timeout.ms failure.max.attempts failure.final.action
-      prefetch.records prefetch.records.per.partition prefetch.bytes max.poll.records
+      prefetch.records prefetch.bytes max.poll.records
       fetch.min.bytes fetch.max.bytes fetch.max.wait.ms max.decompressed.bytes
       queue max.poll.interval.ms enable.auto.commit isolation.level
       partition.assignment.strategy

@@ -4,7 +4,6 @@ import static io.millrace.client.internal.fetch.ReadAhead.PERIOD_NANOS;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import io.millrace.client.consumer.Prefetch;
-import java.util.List;
 import org.junit.jupiter.api.Test;
 
 class ReadAheadTest {
@@ -23,11 +22,9 @@ class ReadAheadTest {
   }
 
   @Test
-  void tightenedLimitsTurnItOff() {
-    for (Prefetch prefetch : List.of(Prefetch.of(999), Prefetch.of(1000).withPerPartition(10))) {
-      var readAhead = new ReadAhead(prefetch);
-      readAhead.delivered(30_000, 0);
-      assertThat(readAhead.factor(0)).isEqualTo(1);
-    }
+  void lowerLimitTurnsItOff() {
+    var readAhead = new ReadAhead(Prefetch.of(999));
+    readAhead.delivered(30_000, 0);
+    assertThat(readAhead.factor(0)).isEqualTo(1);
   }
 }
