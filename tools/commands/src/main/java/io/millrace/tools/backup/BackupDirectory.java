@@ -120,10 +120,6 @@ final class BackupDirectory {
           throw new CommandException(
               "%s and %s have the same number; delete the one with the earlier time", twin, file);
         }
-      } else if (name.endsWith(".json")) {
-        throw new CommandException(
-            "%s has an older format; restore it with the version that wrote it, and back up to a new directory",
-            file);
       } else if (!name.startsWith(".") && !isTemporary(file)) {
         // It may be the half-copied newest snapshot. Ignoring it would restore an older one.
         throw new CommandException(

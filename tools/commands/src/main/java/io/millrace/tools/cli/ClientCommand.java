@@ -5,6 +5,7 @@ import io.millrace.client.admin.Admin;
 import io.millrace.common.MillraceException;
 import io.millrace.inspect.Calls;
 import io.millrace.inspect.ClusterOperations;
+import io.millrace.protocol.message.MetadataResponse;
 import java.io.IOException;
 import java.time.Duration;
 import java.util.List;
@@ -48,6 +49,12 @@ public abstract class ClientCommand extends Subcommand {
   /** Returns the result of a call, or rethrows the exception that it failed with. */
   protected final <T> T await(Future<T> call) throws InterruptedException {
     return Calls.await(call, requestTimeout());
+  }
+
+  /** Fetches the current metadata from any reachable broker. */
+  protected final MetadataResponse metadata() throws InterruptedException {
+    int broker = await(admin().describeCluster()).respondingBroker();
+    return await(operations().brokerMetadata(broker));
   }
 
   /** Prints a warning to standard error, unless the same one was printed already. Thread-safe. */

@@ -137,11 +137,8 @@ public final class ErrorReporter implements IExecutionExceptionHandler, IParamet
       return "no such file: " + e.getFile();
     }
     if (error instanceof AccessDeniedException e) {
-      return "access denied: "
-          + e.getFile()
-          + "; this process runs as user "
-          + System.getProperty("user.name")
-          + ", so check the owner and permissions";
+      return "access denied: %s; this process runs as user %s, so check the owner and permissions"
+          .formatted(e.getFile(), System.getProperty("user.name"));
     }
     if (error instanceof FileAlreadyExistsException e) {
       return e.getFile() + " already exists";

@@ -42,11 +42,9 @@ public final class ReassignmentWait {
       if (System.nanoTime() - deadline >= 0) {
         progress.clear();
         throw new CommandException(
-            remaining
-                + " after "
-                + Formats.millis(timeout.toMillis())
-                + "; the reassignment continues; see: bin/millrace partition reassign"
-                + " --progress");
+            "%s after %s; the reassignment continues; see: bin/millrace partition reassign"
+                + " --progress",
+            remaining, Formats.millis(timeout.toMillis()));
       }
       if (progress.due()) {
         progress.show(remaining);

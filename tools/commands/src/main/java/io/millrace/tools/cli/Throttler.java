@@ -89,9 +89,6 @@ public final class Throttler {
   }
 
   private static void sleepUntil(long nanoTime) throws InterruptedException {
-    long remaining = nanoTime - System.nanoTime();
-    if (remaining > 0) {
-      TimeUnit.NANOSECONDS.sleep(remaining);
-    }
+    TimeUnit.NANOSECONDS.sleep(nanoTime - System.nanoTime());
   }
 }

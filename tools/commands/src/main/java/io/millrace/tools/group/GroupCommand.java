@@ -175,18 +175,12 @@ public final class GroupCommand {
 
     private void planOffsets(
         Plan plan, GroupAdmin.Description group, Predicate<TopicPartition> selected) {
-      group
-          .partitions()
-          .forEach(
-              (each, lag) -> {
-                if (selected.test(each)) {
-                  plan.add(
-                      group.group(),
-                      "offset in " + Formats.partition(each),
-                      lag.committed().offset(),
-                      null);
-                }
-              });
+      for (var each : group.partitions().entrySet()) {
+        if (selected.test(each.getKey())) {
+          long offset = each.getValue().committed().offset();
+          plan.add(group.group(), "offset in " + Formats.partition(each.getKey()), offset, null);
+        }
+      }
       group.errors().forEach(progress()::step);
     }
 

@@ -98,15 +98,13 @@ final class ResetCommand extends ClientCommand {
     PartitionSelection selected = PartitionSelection.parse(argument);
     topic = selected.name();
     partition = selected.partitionOrNull();
-    if (target.offset != null && (partition == null || target.offset < 0)) {
+    if (target.offset != null && target.offset < 0) {
+      throw new UsageException("--to-offset %d is below 0", target.offset);
+    }
+    if (target.offset != null && partition == null) {
       throw new UsageException(
-          target.offset < 0
-              ? "--to-offset " + target.offset + " is below 0"
-              : "--to-offset "
-                  + target.offset
-                  + " needs a partition, such as --topic "
-                  + topic
-                  + "/0: each has its own offsets");
+          "--to-offset %d needs a partition, such as --topic %s/0: each has its own offsets",
+          target.offset, topic);
     }
     if (target.position != null && partition != null) {
       throw new UsageException("--to-position names its own partitions; use --topic " + topic);
@@ -173,17 +171,15 @@ final class ResetCommand extends ClientCommand {
       return OffsetSpec.atTime(millis);
     } catch (DateTimeException | ArithmeticException e) {
       throw new UsageException(
-          "--to-time '"
-              + target.time
-              + "' is not a valid time; use 2026-01-31T08:00:00Z, 2026-01-31 or @epoch-seconds");
+          "--to-time '%s' is not a valid time; use 2026-01-31T08:00:00Z, 2026-01-31 or"
+              + " @epoch-seconds",
+          target.time);
     }
   }
 
   private Map<TopicPartition, Long> targetOffsets(OffsetSpec spec) throws InterruptedException {
     TopicDescription described = Topics.existing(admin(), topic, requestTimeout());
-    if (partition != null) {
-      Topics.requirePartition(topic, partition, described.partitions().size());
-    }
+    Topics.requirePartition(described, partition);
     List<TopicPartition> partitions =
         partition == null
             ? Offsets.partitions(described)

@@ -175,8 +175,7 @@ public final class LocalCluster {
     String clusterId =
         Objects.requireNonNullElse(settings.clusterId(), UUID.randomUUID().toString());
     DataDirectory.checkClusterId(clusterId);
-    FileChannel lock = lock(home);
-    try (lock) {
+    try (FileChannel lock = lock(home)) {
       if (!home.hasCluster()) {
         new ClusterFile(
                 ClusterFile.VERSION,
@@ -306,8 +305,7 @@ public final class LocalCluster {
   private List<BrokerProcess> launch(List<Integer> ids, List<String> javaOptions)
       throws IOException, InterruptedException {
     var launched = new ArrayList<BrokerProcess>();
-    FileChannel lock = lockAndReload();
-    try (lock) {
+    try (FileChannel lock = lockAndReload()) {
       // A free port is not enough. A copy's broker would join the original, with outdated votes.
       requireNoOtherCluster();
       ensureSecret();
@@ -388,8 +386,7 @@ public final class LocalCluster {
    * directory, even one whose PID file was lost.
    */
   private void releaseReserveIfFull(Path data) throws IOException {
-    DirectoryLock lock = DirectoryLock.acquireWithoutPid(data);
-    try (lock) {
+    try (DirectoryLock lock = DirectoryLock.acquireWithoutPid(data)) {
       DiskSpace.releaseReserveForStartup(disk, data);
     }
   }
@@ -531,8 +528,7 @@ public final class LocalCluster {
 
   /** Deletes a stopped broker's data. At its next start it joins the cluster as an empty broker. */
   public void wipe(int id) throws IOException {
-    FileChannel lock = lockAndReload();
-    try (lock) {
+    try (FileChannel lock = lockAndReload()) {
       Member member = file.member(id);
       checkWipe(id);
       Path data = Files.createDirectories(home.dataDirectory(id));
@@ -580,8 +576,7 @@ public final class LocalCluster {
 
   /** Adds a broker without starting it. A null port selects the one after the highest in use. */
   Member add(Integer port) throws IOException {
-    FileChannel lock = lockAndReload();
-    try (lock) {
+    try (FileChannel lock = lockAndReload()) {
       Member last = file.brokers().get(file.brokers().size() - 1);
       int nextPort = file.brokers().stream().mapToInt(Member::port).max().orElseThrow() + 1;
       var member =
@@ -611,8 +606,7 @@ public final class LocalCluster {
   }
 
   private void update(UnaryOperator<ClusterFile> change) throws IOException {
-    FileChannel lock = lockAndReload();
-    try (lock) {
+    try (FileChannel lock = lockAndReload()) {
       save(change.apply(file));
     }
   }

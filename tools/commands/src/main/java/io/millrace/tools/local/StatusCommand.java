@@ -77,7 +77,7 @@ final class StatusCommand extends Subcommand {
     }
     try (MillraceClient client = cluster.connect(ClientIds.STATUS, ClusterProbe.REQUEST_TIMEOUT)) {
       connectBeforeProbe(connect, client);
-      return probe(client, brokers);
+      return new ClusterProbe(client, brokers).diagnose();
     }
   }
 
@@ -99,13 +99,8 @@ final class StatusCommand extends Subcommand {
     try (MillraceClient client =
         connect.connect(context, ClientIds.STATUS, ClusterProbe.REQUEST_TIMEOUT)) {
       var cluster = Calls.await(client.admin().describeCluster(), ClusterProbe.REQUEST_TIMEOUT);
-      return probe(client, ClusterHealth.brokersOf(cluster));
+      return new ClusterProbe(client, ClusterHealth.brokersOf(cluster)).diagnose();
     }
-  }
-
-  private static ClusterHealth probe(MillraceClient client, List<ClusterHealth.Broker> brokers)
-      throws InterruptedException {
-    return new ClusterProbe(client, brokers).diagnose();
   }
 
   static void print(ClusterHealth view, Output output, boolean all) {

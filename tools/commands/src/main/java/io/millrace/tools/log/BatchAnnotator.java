@@ -22,12 +22,13 @@ final class BatchAnnotator {
   private static final int MAX_TEXT_BYTES = 60;
 
   /**
-   * One field of a batch.
+   * One field of a batch. The components are its JSON keys, so the record must be public.
    *
    * @param depth 1 if the field is part of the preceding top-level field, otherwise 0
    * @param position the file position, or {@code +n} within decompressed records
    */
-  record Field(int depth, String position, int bytes, String hex, String name, String value) {}
+  public record Field(
+      String position, int bytes, String hex, int depth, String name, String value) {}
 
   private final List<Field> fields = new ArrayList<>();
   private final BatchHeader header;
@@ -135,7 +136,7 @@ final class BatchAnnotator {
     in.get(fieldStart, shown);
     String hex = HexFormat.of().formatHex(shown) + (length > shown.length ? ".." : "");
     String position = decompressed ? "+" + fieldStart : Long.toString(filePosition + fieldStart);
-    fields.add(new Field(depth, position, length, hex, name, value.toString()));
+    fields.add(new Field(position, length, hex, depth, name, value.toString()));
     fieldStart = in.position();
   }
 

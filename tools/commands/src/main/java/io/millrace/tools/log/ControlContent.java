@@ -9,6 +9,7 @@ import io.millrace.auth.message.AlterUser;
 import io.millrace.auth.message.UserCommand;
 import io.millrace.broker.cluster.message.MetadataCommand;
 import io.millrace.broker.cluster.metadata.state.RaftGroupId;
+import io.millrace.broker.common.Uuids;
 import io.millrace.broker.log.inspect.SegmentReader;
 import io.millrace.broker.log.segment.SegmentFooter;
 import io.millrace.broker.log.segment.SegmentHeader;
@@ -27,16 +28,13 @@ import io.millrace.queue.message.QueueEntry;
 import io.millrace.tools.cli.PrintableBytes;
 import io.millrace.transaction.message.TableEntry;
 import io.millrace.transaction.message.TransactionState;
-import java.nio.ByteBuffer;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
-import java.util.UUID;
 import org.jspecify.annotations.Nullable;
 
 /** The decoded value of a control batch, as nested maps, lists and scalars. */
 record ControlContent(String type, Map<String, Object> fields) {
-  private static final int UUID_BYTES = 16;
   private static final int MAX_SHOWN_BYTES = 40;
 
   /** Decodes the control record that a reader has just returned. */
@@ -130,9 +128,8 @@ record ControlContent(String type, Map<String, Object> fields) {
       return fields(message);
     }
     if (value instanceof ByteString bytes) {
-      ByteBuffer buffer = bytes.asReadOnlyByteBuffer();
-      return bytes.size() == UUID_BYTES
-          ? new UUID(buffer.getLong(), buffer.getLong()).toString()
+      return Uuids.isUuid(bytes)
+          ? Uuids.of(bytes).toString()
           : PrintableBytes.format(bytes.toByteArray(), MAX_SHOWN_BYTES);
     }
     return value instanceof Number || value instanceof Boolean ? value : value.toString();

@@ -233,7 +233,7 @@ final class DumpPrinter {
       object.put("recordList", details.records.stream().map(DumpPrinter::json).toList());
     }
     if (annotate) {
-      object.put("fields", details.fields.stream().map(DumpPrinter::json).toList());
+      object.put("fields", details.fields.stream().map(Output::fieldsOf).toList());
     }
     out.println(Output.jsonLine(object));
   }
@@ -244,17 +244,6 @@ final class DumpPrinter {
     object.put("timestamp", orNull(record.timestamp()));
     object.put("key", shown(record.key()));
     object.put("value", shown(record.value()));
-    return object;
-  }
-
-  private static Map<String, Object> json(BatchAnnotator.Field field) {
-    var object = new LinkedHashMap<String, Object>();
-    object.put("position", field.position());
-    object.put("bytes", field.bytes());
-    object.put("hex", field.hex());
-    object.put("depth", field.depth());
-    object.put("name", field.name());
-    object.put("value", field.value());
     return object;
   }
 

@@ -61,7 +61,7 @@ final class LogLocation {
     try (MillraceClient client = cluster.connect(TIMEOUT)) {
       topic = Topics.existing(client.admin(), wanted.topic(), TIMEOUT);
     }
-    Topics.requirePartition(topic.name(), wanted.partition(), topic.partitions().size());
+    Topics.requirePartition(topic, wanted.partition());
     TopicDescription.Partition partition = topic.partitions().get(wanted.partition());
     List<Integer> brokers =
         partition.replicas().stream().map(TopicDescription.Replica::broker).toList();

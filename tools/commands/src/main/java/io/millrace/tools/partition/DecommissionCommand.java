@@ -41,49 +41,37 @@ public final class DecommissionCommand extends ClientCommand {
     if (cancel && forget) {
       throw new UsageException("--cancel and --forget are mutually exclusive");
     }
-    if (cancel || forget) {
-      await(
-          operations()
-              .decommission(
-                  broker,
-                  cancel
-                      ? DecommissionAction.DECOMMISSION_CANCEL
-                      : DecommissionAction.DECOMMISSION_FORGET));
-      progress()
-          .step(
-              cancel
-                  ? "broker " + broker + " is no longer being decommissioned"
-                  : "broker " + broker + " was removed from the cluster");
+    if (cancel) {
+      await(operations().decommission(broker, DecommissionAction.DECOMMISSION_CANCEL));
+      progress().step("broker %d is no longer being decommissioned", broker);
+      return;
+    }
+    if (forget) {
+      await(operations().decommission(broker, DecommissionAction.DECOMMISSION_FORGET));
+      progress().step("broker %d was removed from the cluster", broker);
       return;
     }
     await(operations().decommission(broker, DecommissionAction.DECOMMISSION_BEGIN));
-    if (wait.await(() -> remaining(), progress())) {
+    if (wait.await(this::remaining, progress())) {
       progress()
           .step(
-              "broker "
-                  + broker
-                  + " has no replicas left. For a local cluster, run: bin/millrace"
-                  + " cluster remove "
-                  + broker
-                  + ". Otherwise stop the broker and run: bin/millrace broker decommission "
-                  + broker
-                  + " --forget");
+              "broker %d has no replicas left. For a local cluster, run: bin/millrace cluster"
+                  + " remove %d. Otherwise stop the broker and run: bin/millrace broker"
+                  + " decommission %d --forget",
+              broker, broker, broker);
     }
   }
 
   private String remaining() throws InterruptedException {
     BrokerInfo info =
-        Reassignments.metadata(admin(), requestTimeout()).getBrokersList().stream()
+        metadata().getBrokersList().stream()
             .filter(each -> each.getId() == broker)
             .findFirst()
             .orElse(null);
     if (info == null || info.getReplicas() == 0 && !info.getMetadataVoter()) {
       return "";
     }
-    return "broker "
-        + broker
-        + " still has "
-        + Formats.count(info.getReplicas(), "replica")
-        + (info.getMetadataVoter() ? " and a vote in the metadata group" : "");
+    String vote = info.getMetadataVoter() ? " and a vote in the metadata group" : "";
+    return "broker " + broker + " still has " + Formats.count(info.getReplicas(), "replica") + vote;
   }
 }

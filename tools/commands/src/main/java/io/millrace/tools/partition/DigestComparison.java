@@ -50,15 +50,12 @@ record DigestComparison(long comparedFrom, long comparedTo, @Nullable Mismatch m
   static DigestComparison of(Map<Integer, List<EntriesDigest>> byBroker) {
     Map<Range, Map<Integer, EntriesDigest>> ranges =
         new TreeMap<>(Comparator.comparingLong(Range::first).thenComparingLong(Range::next));
-    byBroker.forEach(
-        (broker, digests) ->
-            digests.forEach(
-                each ->
-                    ranges
-                        .computeIfAbsent(
-                            new Range(each.getFirstIndex(), each.getNextIndex()),
-                            range -> new TreeMap<>())
-                        .put(broker, each)));
+    for (var digests : byBroker.entrySet()) {
+      for (EntriesDigest each : digests.getValue()) {
+        var range = new Range(each.getFirstIndex(), each.getNextIndex());
+        ranges.computeIfAbsent(range, absent -> new TreeMap<>()).put(digests.getKey(), each);
+      }
+    }
     long from = 0;
     long to = 0;
     for (Map.Entry<Range, Map<Integer, EntriesDigest>> range : ranges.entrySet()) {

@@ -4,7 +4,6 @@ import static java.util.Objects.requireNonNull;
 
 import io.millrace.broker.cluster.metadata.state.ReplicaId;
 import io.millrace.client.admin.TopicDescription;
-import io.millrace.common.MillraceException;
 import io.millrace.inspect.Formats;
 import io.millrace.protocol.message.EntryRange;
 import io.millrace.protocol.message.PartitionSalvageRequest;
@@ -96,7 +95,7 @@ final class PartitionSalvageCommand extends ClientCommand {
 
   private Report report(String topic, int partition) throws InterruptedException {
     TopicDescription described = Topics.existing(admin(), topic, requestTimeout());
-    Topics.requirePartition(topic, partition, described.partitions().size());
+    Topics.requirePartition(described, partition);
     TopicDescription.Partition replicas = described.partitions().get(partition);
     String group = ReplicaId.raftGroupName(described.id(), partition);
     return new Report(topic + "/" + partition, group, replicas, request(replicas, group, null));
@@ -107,12 +106,10 @@ final class PartitionSalvageCommand extends ClientCommand {
     if (!all) {
       Topics.existing(admin(), argument, requestTimeout());
     }
-    int broker = await(admin().describeCluster()).respondingBroker();
     Rows rows = Rows.of("partition", "knownToOffset", "keptToOffset", "knownLost", "lostOffsets");
     List<Report> reports = new ArrayList<>();
     List<String> errors = new ArrayList<>();
-    for (var each :
-        RecoverCommand.withoutLeader(await(operations().brokerMetadata(broker)), List.of())) {
+    for (var each : RecoverCommand.withoutLeader(metadata(), List.of())) {
       if (!all && !each.topic().equals(argument)) {
         continue;
       }
@@ -210,14 +207,13 @@ final class PartitionSalvageCommand extends ClientCommand {
     }
     long lossFrom = acceptLossFrom == null ? loss.keptNextOffset() : acceptLossFrom;
     if (loss.keptNextOffset() < lossFrom) {
+      String kept =
+          loss.atLogStart()
+              ? "after the corruption, from offset " + loss.keptFromOffset() + ","
+              : "before offset " + loss.keptNextOffset();
       throw new CommandException(
-          "only records "
-              + (loss.atLogStart()
-                  ? "after the corruption, from offset " + loss.keptFromOffset() + ","
-                  : "before offset " + loss.keptNextOffset())
-              + " can be kept, but --accept-loss-from is "
-              + acceptLossFrom
-              + "; nothing was changed");
+          "only records %s can be kept, but --accept-loss-from is %d; nothing was changed",
+          kept, acceptLossFrom);
     }
     if (dryRun.stops(progress())) {
       return false;
@@ -247,30 +243,17 @@ final class PartitionSalvageCommand extends ClientCommand {
   private Map<Integer, PartitionSalvageResponse> request(
       TopicDescription.Partition replicas, String group, @Nullable Long lossFrom)
       throws InterruptedException {
-    var requests = new TreeMap<Integer, CompletableFuture<PartitionSalvageResponse>>();
-    replicas
-        .replicas()
-        .forEach(
-            each ->
-                requests.put(
-                    each.broker(),
-                    operations()
-                        .salvage(
-                            each.broker(),
-                            PartitionSalvageRequest.newBuilder()
-                                .setGroup(group)
-                                .setExecute(lossFrom != null)
-                                .setAcceptLossFrom(lossFrom == null ? 0 : lossFrom)
-                                .build())));
-    var responses = new TreeMap<Integer, PartitionSalvageResponse>();
-    for (var each : requests.entrySet()) {
-      try {
-        responses.put(each.getKey(), await(each.getValue()));
-      } catch (MillraceException e) {
-        progress().step("broker " + each.getKey() + " is unreachable: " + e.getMessage());
-      }
+    var request =
+        PartitionSalvageRequest.newBuilder()
+            .setGroup(group)
+            .setExecute(lossFrom != null)
+            .setAcceptLossFrom(lossFrom == null ? 0 : lossFrom)
+            .build();
+    var calls = new TreeMap<Integer, CompletableFuture<PartitionSalvageResponse>>();
+    for (TopicDescription.Replica each : replicas.replicas()) {
+      calls.put(each.broker(), operations().salvage(each.broker(), request));
     }
-    return responses;
+    return ReplicaVerifier.awaitReachable(calls, requestTimeout(), progress()::step);
   }
 
   private static Rows rows(

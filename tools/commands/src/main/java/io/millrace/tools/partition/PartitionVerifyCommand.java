@@ -34,9 +34,7 @@ final class PartitionVerifyCommand extends ClientCommand {
     boolean equal = true;
     Admin admin = admin();
     TopicDescription described = Topics.existing(admin, topic, requestTimeout());
-    if (partition != null) {
-      Topics.requirePartition(topic, partition, described.partitions().size());
-    }
+    Topics.requirePartition(described, partition);
     var verifier = new ReplicaVerifier(admin, topic, requestTimeout(), progress()::step);
     for (TopicDescription.Partition each : described.partitions()) {
       if (partition == null || partition == each.partition()) {

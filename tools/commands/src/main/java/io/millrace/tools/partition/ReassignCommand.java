@@ -80,14 +80,12 @@ final class ReassignCommand extends ClientCommand {
     if (task.brokers != null && topics.size() != 1) {
       throw new UsageException("--to needs exactly one TOPIC");
     }
-    if (task.brokers != null
-        && (task.brokers.isEmpty() || new HashSet<>(task.brokers).size() < task.brokers.size())) {
+    if (task.brokers != null && task.brokers.isEmpty()) {
+      throw new UsageException("--to is empty; use a list such as 1,2,3");
+    }
+    if (task.brokers != null && new HashSet<>(task.brokers).size() < task.brokers.size()) {
       throw new UsageException(
-          task.brokers.isEmpty()
-              ? "--to is empty; use a list such as 1,2,3"
-              : "--to "
-                  + Formats.list(task.brokers)
-                  + " contains a duplicate; list each broker once");
+          "--to %s contains a duplicate; list each broker once", Formats.list(task.brokers));
     }
     PartitionSelection selected = PartitionSelection.parse(topics.isEmpty() ? "" : topics.get(0));
     Integer partition = selected.partitionOrNull();
@@ -96,7 +94,7 @@ final class ReassignCommand extends ClientCommand {
           "partition %d requires --to; otherwise name whole topics", partition);
     }
     if (task.progress) {
-      var changing = Reassignments.partitions(Reassignments.metadata(admin(), requestTimeout()));
+      var changing = Reassignments.partitions(metadata());
       output().rows(Reassignments.rows(admin(), changing, requestTimeout()));
       return;
     }
@@ -112,7 +110,7 @@ final class ReassignCommand extends ClientCommand {
     if (apply && !dryRun.isSet() && !plan.isEmpty()) {
       await(operations().reassign(plan));
       if (wait.await(() -> remaining(plan), progress())) {
-        requireDone(plan, Reassignments.metadata(admin(), requestTimeout()));
+        requireDone(plan, metadata());
         progress().step("reassignment complete");
       }
     }
@@ -122,9 +120,7 @@ final class ReassignCommand extends ClientCommand {
       throws InterruptedException {
     TopicDescription topic = Topics.existing(admin(), name, requestTimeout());
     validateBrokers(topic);
-    if (partition != null) {
-      Topics.requirePartition(topic.name(), partition, topic.partitions().size());
-    }
+    Topics.requirePartition(topic, partition);
     List<PartitionMove> plan = new ArrayList<>();
     for (TopicDescription.Partition each : topic.partitions()) {
       if (partition == null || each.partition() == partition) {
@@ -144,17 +140,12 @@ final class ReassignCommand extends ClientCommand {
   private void validateBrokers(TopicDescription topic) throws InterruptedException {
     if (task.brokers.size() != topic.replicas()) {
       throw new CommandException(
-          "--to "
-              + Formats.list(task.brokers)
-              + " names "
-              + Formats.count(task.brokers.size(), "broker")
-              + ", but topic "
-              + topic.name()
-              + " has "
-              + Formats.count(topic.replicas(), "replica")
-              + "; list one broker per replica, or change their number with: bin/millrace topic alter "
-              + topic.name()
-              + " --replicas N");
+          "--to %s names %s, but topic %s has %s; list one broker per replica, or change their"
+              + " number with: bin/millrace topic alter %3$s --replicas N",
+          Formats.list(task.brokers),
+          Formats.count(task.brokers.size(), "broker"),
+          topic.name(),
+          Formats.count(topic.replicas(), "replica"));
     }
     List<Integer> known =
         await(admin().describeCluster()).brokers().stream()
@@ -180,23 +171,16 @@ final class ReassignCommand extends ClientCommand {
     } else if (!apply || dryRun.isSet()) {
       progress()
           .step(
-              "the plan moves "
-                  + Formats.count(plan.size(), "partition")
-                  + "; execute it with --apply"
-                  + (dryRun.isSet() ? " and without --dry-run" : ""));
+              "the plan moves %s; execute it with --apply%s",
+              Formats.count(plan.size(), "partition"),
+              dryRun.isSet() ? " and without --dry-run" : "");
     }
   }
 
   private String remaining(List<PartitionMove> plan) throws InterruptedException {
     long remaining =
-        Reassignments.partitions(Reassignments.metadata(admin(), requestTimeout())).stream()
-            .filter(
-                each ->
-                    plan.stream()
-                        .anyMatch(
-                            move ->
-                                move.getTopic().equals(each.topic())
-                                    && move.getPartition() == each.partition()))
+        Reassignments.partitions(metadata()).stream()
+            .filter(each -> plan.stream().anyMatch(each::isMovedBy))
             .count();
     return remaining == 0
         ? ""
@@ -205,17 +189,13 @@ final class ReassignCommand extends ClientCommand {
 
   /** Verifies the final assignment, because cancellation or topic deletion also ends a move. */
   static void requireDone(List<PartitionMove> plan, MetadataResponse metadata) {
-    List<String> elsewhere =
-        plan.stream()
-            .filter(
-                move ->
-                    !Set.copyOf(move.getToList())
-                        .equals(
-                            Set.copyOf(
-                                Reassignments.wanted(
-                                    metadata, move.getTopic(), move.getPartition()))))
-            .map(move -> move.getTopic() + "/" + move.getPartition())
-            .toList();
+    List<String> elsewhere = new ArrayList<>();
+    for (PartitionMove move : plan) {
+      List<Integer> wanted = Reassignments.wanted(metadata, move.getTopic(), move.getPartition());
+      if (!Set.copyOf(move.getToList()).equals(Set.copyOf(wanted))) {
+        elsewhere.add(move.getTopic() + "/" + move.getPartition());
+      }
+    }
     if (!elsewhere.isEmpty()) {
       throw new CommandException(
           "assignment differs from the plan for "
@@ -226,7 +206,7 @@ final class ReassignCommand extends ClientCommand {
 
   private void cancel() throws InterruptedException {
     List<Reassignments.Partition> changing =
-        Reassignments.partitions(Reassignments.metadata(admin(), requestTimeout())).stream()
+        Reassignments.partitions(metadata()).stream()
             .filter(each -> topics.isEmpty() || topics.contains(each.topic()))
             .toList();
     if (changing.isEmpty()) {
@@ -244,8 +224,7 @@ final class ReassignCommand extends ClientCommand {
                 changing.stream()
                     .map(each -> new TopicPartition(each.topic(), each.partition()))
                     .toList()));
-    progress()
-        .step(describeCancellation(changing, Reassignments.metadata(admin(), requestTimeout())));
+    progress().step(describeCancellation(changing, metadata()));
   }
 
   /** Summarizes a cancellation. A move cannot be reverted if its original broker was removed. */

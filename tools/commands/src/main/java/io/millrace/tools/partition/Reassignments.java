@@ -7,6 +7,7 @@ import io.millrace.inspect.ClusterOperations;
 import io.millrace.protocol.message.BrokerStatusResponse;
 import io.millrace.protocol.message.MetadataResponse;
 import io.millrace.protocol.message.PartitionInfo;
+import io.millrace.protocol.message.PartitionMove;
 import io.millrace.protocol.message.ReplicaInfo;
 import io.millrace.protocol.message.ReplicaMembership;
 import io.millrace.protocol.message.ReplicaStatus;
@@ -23,15 +24,13 @@ final class Reassignments {
 
   /** A partition being reassigned, with its target brokers and the brokers it is leaving. */
   record Partition(
-      String topic, int partition, int leader, List<Integer> wanted, List<Integer> leaving) {}
+      String topic, int partition, int leader, List<Integer> wanted, List<Integer> leaving) {
+    boolean isMovedBy(PartitionMove move) {
+      return move.getTopic().equals(topic) && move.getPartition() == partition;
+    }
+  }
 
   private Reassignments() {}
-
-  /** Fetches current metadata from any reachable broker. */
-  static MetadataResponse metadata(Admin admin, Duration timeout) throws InterruptedException {
-    int broker = Calls.await(admin.describeCluster(), timeout).respondingBroker();
-    return Calls.await(ClusterOperations.of(admin).brokerMetadata(broker), timeout);
-  }
 
   static List<Partition> partitions(MetadataResponse metadata) {
     List<Partition> changing = new ArrayList<>();

@@ -92,6 +92,10 @@ final class RecoverCommand extends ClientCommand {
   private String clusterId;
 
   record Group(String topic, int partition) {
+    RecoverGroupRequest.Builder newRequest() {
+      return RecoverGroupRequest.newBuilder().setTopic(topic).setPartition(partition);
+    }
+
     @Override
     public String toString() {
       return topic.isEmpty() ? "metadata group" : topic + "/" + partition;
@@ -161,30 +165,14 @@ final class RecoverCommand extends ClientCommand {
       return;
     }
     for (Group group : groups) {
-      await(
-          operations()
-              .recoverGroup(
-                  brokerId,
-                  RecoverGroupRequest.newBuilder()
-                      .setTopic(group.topic())
-                      .setPartition(group.partition())
-                      .setSeen(true)
-                      .build()));
+      await(operations().recoverGroup(brokerId, group.newRequest().setSeen(true).build()));
     }
   }
 
   private RecoverGroupResponse request(int brokerId, Group group, String name)
       throws InterruptedException {
-    return await(
-        operations()
-            .recoverGroup(
-                brokerId,
-                RecoverGroupRequest.newBuilder()
-                    .setTopic(group.topic())
-                    .setPartition(group.partition())
-                    .setClusterId(name)
-                    .addAllLost(lost)
-                    .build()));
+    var request = group.newRequest().setClusterId(name).addAllLost(lost).build();
+    return await(operations().recoverGroup(brokerId, request));
   }
 
   private List<Group> groups(int brokerId) throws InterruptedException {
@@ -248,10 +236,9 @@ final class RecoverCommand extends ClientCommand {
   private String promptForClusterId(String expected) throws IOException {
     progress()
         .step(
-            "Acknowledged records stored only on the lost brokers will be lost. To"
-                + " continue, type the cluster id, "
-                + expected
-                + ":");
+            "Acknowledged records stored only on the lost brokers will be lost. To continue, type"
+                + " the cluster id, %s:",
+            expected);
     var in =
         new BufferedReader(new InputStreamReader(context.terminal().in(), StandardCharsets.UTF_8));
     String typed = in.readLine();

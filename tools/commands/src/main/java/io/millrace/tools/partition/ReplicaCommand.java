@@ -52,11 +52,8 @@ public final class ReplicaCommand {
       await(operations().rebuildReplica(named, broker));
       progress()
           .step(
-              "the replica of "
-                  + partition
-                  + " on broker "
-                  + broker
-                  + " is resyncing; see: bin/millrace cluster status");
+              "the replica of %s on broker %d is resyncing; see: bin/millrace cluster status",
+              partition, broker);
     }
 
     private String size(BrokerStatusResponse status, TopicPartition named) {

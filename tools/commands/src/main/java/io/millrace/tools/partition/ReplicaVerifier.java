@@ -71,19 +71,25 @@ public final class ReplicaVerifier {
       throws InterruptedException {
     ClusterDescription cluster = Calls.await(admin.describeCluster(), requestTimeout);
     var byBroker = new TreeMap<Integer, CompletableFuture<BrokerStatusResponse>>();
-    cluster
-        .brokers()
-        .forEach(
-            each -> byBroker.put(each.id(), ClusterOperations.of(admin).brokerStatus(each.id())));
-    var statuses = new TreeMap<Integer, BrokerStatusResponse>();
-    for (var each : byBroker.entrySet()) {
+    for (ClusterDescription.Broker broker : cluster.brokers()) {
+      byBroker.put(broker.id(), ClusterOperations.of(admin).brokerStatus(broker.id()));
+    }
+    return awaitReachable(byBroker, requestTimeout, warnings);
+  }
+
+  /** Returns the response of each broker, and reports those without one to {@code warnings}. */
+  static <T> Map<Integer, T> awaitReachable(
+      Map<Integer, CompletableFuture<T>> calls, Duration timeout, Consumer<String> warnings)
+      throws InterruptedException {
+    var responses = new TreeMap<Integer, T>();
+    for (var each : calls.entrySet()) {
       try {
-        statuses.put(each.getKey(), Calls.await(each.getValue(), requestTimeout));
+        responses.put(each.getKey(), Calls.await(each.getValue(), timeout));
       } catch (MillraceException e) {
         warnings.accept("broker " + each.getKey() + " is unreachable: " + e.getMessage());
       }
     }
-    return statuses;
+    return responses;
   }
 
   public Verdict verify(TopicDescription.Partition described) throws InterruptedException {
@@ -141,20 +147,13 @@ public final class ReplicaVerifier {
     long begin =
         replicas.values().stream().mapToLong(ReplicaStatus::getFirstIndex).max().orElseThrow();
     if (begin <= end) {
-      return "nothing could be compared: entries "
-          + begin
-          + " to "
-          + end
-          + " were deleted during the comparison";
+      return "nothing could be compared: entries %s to %s were deleted during the comparison"
+          .formatted(begin, end);
     }
     return end == longestEnd
         ? ""
-        : "nothing could be compared: broker "
-            + shortest.getKey()
-            + " ends at entry "
-            + end
-            + ", others begin at "
-            + begin;
+        : "nothing could be compared: broker %s ends at entry %s, others begin at %s"
+            .formatted(shortest.getKey(), end, begin);
   }
 
   /** Compares the files that have reached the same point. Returns an empty string if they match. */

@@ -304,7 +304,7 @@ public final class ConsumeCommand extends ClientCommand {
 
   private List<TopicPartition> select(TopicDescription description) {
     var all = Offsets.partitions(description);
-    partitions.forEach(partition -> Topics.requirePartition(topic, partition, all.size()));
+    partitions.forEach(partition -> Topics.requirePartition(description, partition));
     return partitions.isEmpty() ? all : partitions.stream().map(all::get).toList();
   }
 

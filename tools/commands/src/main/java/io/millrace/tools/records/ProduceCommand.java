@@ -2,7 +2,6 @@ package io.millrace.tools.records;
 
 import static java.util.Objects.requireNonNull;
 
-import io.millrace.client.admin.TopicDescription;
 import io.millrace.client.producer.Producer;
 import io.millrace.client.producer.ProducerConfig;
 import io.millrace.client.producer.ProducerRecord;
@@ -63,10 +62,7 @@ public final class ProduceCommand extends ClientCommand {
         DelimitedReader lines =
             input.reader(requireNonNull(file == null ? context.terminal().in() : fileStream));
         Producer<byte[], byte[]> producer = client().producer(config)) {
-      TopicDescription target = Topics.existing(admin(), topic, requestTimeout());
-      if (partition != null) {
-        Topics.requirePartition(topic, partition, target.partitions().size());
-      }
+      Topics.requirePartition(Topics.existing(admin(), topic, requestTimeout()), partition);
       if (file == null && context.terminal().inIsTerminal()) {
         progress().step("reading records from the terminal; finish with Ctrl-D");
       }

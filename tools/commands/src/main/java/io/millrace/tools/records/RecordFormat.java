@@ -17,7 +17,7 @@ import java.util.regex.MatchResult;
 import java.util.regex.Pattern;
 import org.jspecify.annotations.Nullable;
 
-/** Prints records in the format selected by {@code consume --format}. Immutable. */
+/** Prints records in the format selected by {@code consume --format}. */
 final class RecordFormat {
   private static final Pattern TOKEN = Pattern.compile("%.?|[^%]+", Pattern.DOTALL);
 

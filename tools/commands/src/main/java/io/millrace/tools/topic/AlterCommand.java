@@ -107,8 +107,7 @@ final class AlterCommand extends ClientCommand {
     var plan = new Plan();
     change.partitions().ifPresent(n -> plan.add(topic, "partitions", old.partitions().size(), n));
     change.replicas().ifPresent(n -> plan.add(topic, "replicas", old.replicas(), n));
-    int broker = await(admin().describeCluster()).respondingBroker();
-    MetadataResponse metadata = await(operations().brokerMetadata(broker));
+    MetadataResponse metadata = metadata();
     TopicSettings stored = overrides(metadata);
     TopicSettings.Builder overrides = stored.toBuilder();
     for (String key : change.reset()) {

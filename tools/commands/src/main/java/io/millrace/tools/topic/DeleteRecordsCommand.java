@@ -117,9 +117,7 @@ final class DeleteRecordsCommand extends ClientCommand {
     List<TopicPartition> partitions =
         partition != null
             ? List.of(new TopicPartition(topic, partition))
-            : described.partitions().stream()
-                .map(each -> new TopicPartition(topic, each.partition()))
-                .toList();
+            : Offsets.partitions(described);
     Map<TopicPartition, Long> ends = new LinkedHashMap<>();
     // Resolve the offsets first, so that a retried request cannot delete newer records.
     Map<TopicPartition, Admin.OffsetAndTime> latest =

@@ -4,6 +4,8 @@ import io.millrace.client.admin.CleanupPolicy;
 import io.millrace.client.admin.TopicDescription;
 import io.millrace.inspect.Formats;
 import io.millrace.protocol.topic.SegmentDefaults;
+import java.util.ArrayList;
+import java.util.List;
 
 /** Describes a topic's retention for {@code topic describe}. */
 final class RetentionSummary {
@@ -20,23 +22,19 @@ final class RetentionSummary {
   }
 
   private static String retention(TopicDescription topic) {
-    String age =
-        topic.retention().toMillis() == 0
-            ? ""
-            : "deleted after "
-                + Formats.millis(topic.retention().toMillis())
-                + ", with a delay of up to "
-                + Formats.millis(
-                    SegmentDefaults.millisFor(topic.retention().toMillis()) + SLACK_MILLIS);
-    String size =
-        topic.retentionBytes() == 0
-            ? ""
-            : "deleted oldest first when a partition exceeds "
-                + Formats.bytes(topic.retentionBytes())
-                + ", keeping at least four fifths of that";
-    if (age.isEmpty() && size.isEmpty()) {
-      return "kept until deleted with `topic delete-records` or `topic delete`";
+    List<String> limits = new ArrayList<>();
+    long millis = topic.retention().toMillis();
+    if (millis != 0) {
+      String delay = Formats.millis(SegmentDefaults.millisFor(millis) + SLACK_MILLIS);
+      limits.add("deleted after " + Formats.millis(millis) + ", with a delay of up to " + delay);
     }
-    return age.isEmpty() || size.isEmpty() ? age + size : age + "; " + size;
+    if (topic.retentionBytes() != 0) {
+      limits.add(
+          "deleted oldest first when a partition exceeds %s, keeping at least four fifths of that"
+              .formatted(Formats.bytes(topic.retentionBytes())));
+    }
+    return limits.isEmpty()
+        ? "kept until deleted with `topic delete-records` or `topic delete`"
+        : String.join("; ", limits);
   }
 }

@@ -202,15 +202,13 @@ public final class TopicCommand {
       fields.put("pendingPartitions", topic.pendingPartitions());
     }
     var rows = Rows.of("partition", "leader", "term", "replicas");
-    topic
-        .partitions()
-        .forEach(
-            partition ->
-                rows.add(
-                    partition.partition(),
-                    partition.leader() == 0 ? null : partition.leader(),
-                    partition.term(),
-                    partition.replicas().stream().map(TopicDescription.Replica::broker).toList()));
+    for (TopicDescription.Partition partition : topic.partitions()) {
+      rows.add(
+          partition.partition(),
+          partition.leader() == 0 ? null : partition.leader(),
+          partition.term(),
+          partition.replicas().stream().map(TopicDescription.Replica::broker).toList());
+    }
     fields.put("partitions", rows);
     return fields;
   }

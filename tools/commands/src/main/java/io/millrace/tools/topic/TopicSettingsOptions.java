@@ -50,15 +50,10 @@ public final class TopicSettingsOptions {
   public void requireSame(TopicDescription topic) {
     require(topic, "--partitions", partitions, topic.partitions().size());
     require(topic, "--replicas", replicas, topic.replicas());
-    settings
-        .values()
-        .forEach(
-            (key, value) ->
-                require(
-                    topic,
-                    "--" + key,
-                    value,
-                    topic.settings().getOrDefault(key, "no such setting")));
+    for (var each : settings.values().entrySet()) {
+      String actual = topic.settings().getOrDefault(each.getKey(), "no such setting");
+      require(topic, "--" + each.getKey(), each.getValue(), actual);
+    }
   }
 
   private static void requireAboveZero(String option, Number value, String limits) {
@@ -72,14 +67,8 @@ public final class TopicSettingsOptions {
       TopicDescription topic, String option, Object requested, Object actual) {
     if (requested != null && !requested.equals(actual)) {
       throw new CommandException(
-          option
-              + " is "
-              + requested
-              + ", but topic "
-              + topic.name()
-              + " already exists with "
-              + actual
-              + ". Omit the option or use another topic");
+          "%s is %s, but topic %s already exists with %s. Omit the option or use another topic",
+          option, requested, topic.name(), actual);
     }
   }
 }

@@ -22,6 +22,7 @@ import java.util.Objects;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
 import java.util.function.IntFunction;
+import org.jspecify.annotations.Nullable;
 
 /** Topic lookups that several commands share. */
 public final class Topics {
@@ -76,17 +77,14 @@ public final class Topics {
                     .sum());
   }
 
-  /** Fails the command if the partition does not exist. */
-  public static void requirePartition(String topic, int partition, int partitions) {
-    if (partition < 0 || partition >= partitions) {
+  /** Fails the command if the partition does not exist. Null is accepted. */
+  public static void requirePartition(TopicDescription topic, @Nullable Integer partition) {
+    int count = topic.partitions().size();
+    if (partition != null && (partition < 0 || partition >= count)) {
+      String valid = count == 1 ? "is 0" : "are 0 to " + (count - 1);
       throw new CommandException(
-          "topic "
-              + topic
-              + " has no partition "
-              + partition
-              + "; its "
-              + Formats.count(partitions, "partition")
-              + (partitions == 1 ? " is 0" : " are 0 to " + (partitions - 1)));
+          "topic %s has no partition %d; its %s %s",
+          topic.name(), partition, Formats.count(count, "partition"), valid);
     }
   }
 

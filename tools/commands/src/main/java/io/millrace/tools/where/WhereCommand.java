@@ -90,7 +90,7 @@ public final class WhereCommand extends ClientCommand {
 
   private void show(MillraceClient client, RecordLocation location) throws InterruptedException {
     TopicDescription topic = Topics.existing(admin(), location.topic(), requestTimeout());
-    Topics.requirePartition(location.topic(), location.partition(), topic.partitions().size());
+    Topics.requirePartition(topic, location.partition());
     TopicPartition tp = location.topicPartition();
     long start = requireNonNull(Offsets.list(client, List.of(tp), OffsetSpec.earliest()).get(tp));
     long end = requireNonNull(Offsets.list(client, List.of(tp), OffsetSpec.latest()).get(tp));

@@ -56,7 +56,7 @@ class BatchAnnotatorTest {
   void describesFieldValues() throws InvalidBatchException {
     List<Field> fields = BatchAnnotator.annotate(batch(Compression.NONE), 0);
     assertThat(named(fields, "producerId"))
-        .isEqualTo(new Field(0, "43", 8, "0000000000000007", "producerId", "7"));
+        .isEqualTo(new Field("43", 8, "0000000000000007", 0, "producerId", "7"));
     assertThat(named(fields, "lastOffsetDelta").value()).isEqualTo("1");
     assertThat(named(fields, "key").value()).isEqualTo("'key'");
     assertThat(named(fields, "headerValueLength").value()).isEqualTo("-1, null");
