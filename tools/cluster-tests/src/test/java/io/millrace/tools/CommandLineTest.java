@@ -117,8 +117,6 @@ class CommandLineTest {
         Arguments.of("bench compare --kafka k:1 --rate 5,fast", "--rate 'fast' is not a positive"),
         Arguments.of("bench compare --kafka k:1 --size 7", "--size must be between 8 and"),
         Arguments.of("bench compare --kafka k:1 --kafka-pids 999999999", "there is no process"),
-        Arguments.of(
-            "bench compare --kafka k:1 --transactions 0", "--transactions must be between"),
         Arguments.of("bench failover --runs 0", "--runs must be at least 1"),
         Arguments.of("bench failover --rate 0", "--rate must be at least 10"),
         Arguments.of("bench failover --fault crash", "but was 'crash'"),

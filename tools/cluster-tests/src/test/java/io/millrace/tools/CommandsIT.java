@@ -450,24 +450,6 @@ class CommandsIT {
   }
 
   @Test
-  void benchComparesTransactions() throws IOException {
-    LocalCluster local = LocalCluster.open(new ClusterHome(cluster.home()));
-    String command =
-        "bench compare --transactions 2 --partitions 2 --replicas 1 --fsync on --pairs 1"
-            + " --duration 200ms --warm-up 0 --output json --kafka "
-            + local.file().kafkaBootstrap();
-
-    JsonElement rows = cluster.json(command.split(" "));
-
-    assertThat(rows.getAsJsonArray())
-        .map(JsonElement::getAsJsonObject)
-        .filteredOn(
-            row -> row.get("millrace").getAsDouble() > 0 && row.get("kafka").getAsDouble() > 0)
-        .map(row -> row.get("metric").getAsString())
-        .contains("commitsPerSecond", "commitP50Millis", "commitP99Millis");
-  }
-
-  @Test
   void benchComparesWithAKafkaAddressAndCleansUp() throws IOException {
     Path report = cluster.home().resolve("report");
     LocalCluster local = LocalCluster.open(new ClusterHome(cluster.home()));
@@ -505,6 +487,19 @@ class CommandsIT {
         .containsPattern("<polyline points='\\d+,\\d+ ");
     assertThat(JsonParser.parseString(Files.readString(report.resolve("results.json"))))
         .isEqualTo(rows);
+    assertThat(cluster.succeed("topic", "list").out()).doesNotContain("bench-compare");
+  }
+
+  @Test
+  void benchStopsBeforeItFillsTheDisk() throws IOException {
+    String kafka = LocalCluster.open(new ClusterHome(cluster.home())).file().kafkaBootstrap();
+    String command =
+        "bench compare --rate backlog --backlog 2000000000 --size 512k --replicas 1 --kafka ";
+
+    var finished = cluster.run((command + kafka).split(" "));
+
+    assertThat(finished.exitCode()).isEqualTo(ExitCodes.FAILED);
+    assertThat(finished.err()).contains("of disk space, but Millrace has", "lower --backlog");
     assertThat(cluster.succeed("topic", "list").out()).doesNotContain("bench-compare");
   }
 

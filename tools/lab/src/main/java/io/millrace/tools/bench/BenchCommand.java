@@ -9,7 +9,6 @@ import picocli.CommandLine.Command;
     subcommands = {
       ProduceBench.class,
       ConsumeBench.class,
-      ReplayBench.class,
       CompareBench.class,
       QueueBench.class,
       FailoverBench.class,

@@ -9,6 +9,8 @@ import io.millrace.inspect.Offsets;
 import io.millrace.tools.cli.CommandException;
 import io.millrace.tools.cli.Quantities;
 import io.millrace.tools.topic.Topics;
+import java.time.Duration;
+import java.util.function.Consumer;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Option;
 
@@ -17,7 +19,6 @@ import picocli.CommandLine.Option;
  */
 @Command(name = "consume", description = "Measure read throughput from the start of a topic.")
 final class ConsumeBench extends ThroughputBench {
-  static final int DEFAULT_PREFETCH = 100_000;
 
   @Option(names = "--count", paramLabel = "N", description = "Number of records. Default: all")
   private Long records;
@@ -26,7 +27,7 @@ final class ConsumeBench extends ThroughputBench {
       names = "--prefetch",
       paramLabel = "N",
       description = "Number of records to fetch ahead. Default: ${DEFAULT-VALUE}")
-  private int prefetch = DEFAULT_PREFETCH;
+  private int prefetch = 100_000;
 
   @Override
   void measure() throws InterruptedException {
@@ -43,27 +44,21 @@ final class ConsumeBench extends ThroughputBench {
           "topic %s has only %,d records; fill it with: bin/millrace bench produce %s",
           topic, available, topic);
     }
+    Prefetch ahead = Prefetch.of(prefetch).withMaxPollRecords(prefetch / 4 + 1);
     try (Trial trial = newTrial(ProducerConfig.builder().build());
-        var reader = client().reader(config(prefetch))) {
+        var reader = client().reader(ReaderConfig.builder().prefetch(ahead).build())) {
       reader.assign(partitions);
-      Driver.Receiver receiver = receiver(reader);
+      Driver.Receiver receiver = (timeout, action) -> poll(reader, timeout, action);
       Trial.Phase measured =
           readAfterWarmUp(count, part -> trial.read(receiver, part, requestTimeout()));
       output().fields(fields("consume", target, measured, measured.latencyMicros()));
     }
   }
 
-  static ReaderConfig config(int prefetch) {
-    return ReaderConfig.builder()
-        .prefetch(Prefetch.of(prefetch).withMaxPollRecords(prefetch / 4 + 1))
-        .build();
-  }
-
-  static Driver.Receiver receiver(Reader<byte[], byte[]> reader) {
-    return (timeout, action) -> {
-      var polled = reader.poll(timeout);
-      polled.forEach(record -> action.accept(record.value()));
-      return polled.size();
-    };
+  private static int poll(
+      Reader<byte[], byte[]> reader, Duration timeout, Consumer<byte[]> action) {
+    var polled = reader.poll(timeout);
+    polled.forEach(record -> action.accept(record.value()));
+    return polled.size();
   }
 }

@@ -10,7 +10,6 @@ import java.util.List;
 import java.util.Map;
 import java.util.OptionalLong;
 import java.util.UUID;
-import org.HdrHistogram.Histogram;
 
 /**
  * Runs one {@link Scenario} repeatedly against one system, on topics that it creates and deletes.
@@ -36,7 +35,6 @@ final class Contender implements AutoCloseable {
   private final Scenario scenario;
   private final ProducerConfig config;
   private final Runnable checkSignal;
-  private final CommitLoad commits;
   private final List<LatencySeries> latencies = new ArrayList<>();
   private String topic;
   private Trial trial;
@@ -53,7 +51,6 @@ final class Contender implements AutoCloseable {
     this.scenario = scenario;
     this.config = config;
     this.checkSignal = checkSignal;
-    commits = new CommitLoad(scenario, config, checkSignal);
     createTopic();
   }
 
@@ -74,7 +71,6 @@ final class Contender implements AutoCloseable {
         driver.sender(topic, scenario.partitions(), config),
         new Trial.Load(scenario.valueBytes(), scenario.keyed() ? Long.MAX_VALUE : 0));
     trial.sendToEach(scenario.partitions());
-    commits.prepare(driver, topic);
     if (scenario.backlog() == 0 && scenario.consumed()) {
       trial.consumeInBackground(() -> driver.receiver(topic, uniqueName()));
     }
@@ -83,9 +79,6 @@ final class Contender implements AutoCloseable {
 
   /** Measures one run. Reading a backlog takes as long as it needs, regardless of the duration. */
   Map<Metric, Double> run(Duration duration) throws InterruptedException {
-    if (scenario.transactions() > 0) {
-      return commit(duration);
-    }
     if (scenario.backlog() > 0) {
       return readBacklog();
     }
@@ -116,18 +109,6 @@ final class Contender implements AutoCloseable {
   /** Returns the latency over time of the last runs. The scenario must have a fixed rate. */
   List<LatencySeries> latenciesOfLast(int runs) {
     return List.copyOf(latencies.subList(latencies.size() - runs, latencies.size()));
-  }
-
-  private Map<Metric, Double> commit(Duration duration) throws InterruptedException {
-    CpuMeter.Sample start = meter.sample();
-    Histogram micros = commits.run(duration);
-    Map<Metric, Double> metrics =
-        meter.since(start, micros.getTotalCount() * CommitLoad.RECORDS_PER_TRANSACTION);
-    metrics.put(
-        Metric.COMMITS, metrics.get(Metric.THROUGHPUT) / CommitLoad.RECORDS_PER_TRANSACTION);
-    metrics.put(Metric.COMMIT_P50, micros.getValueAtPercentile(50) / 1e3);
-    metrics.put(Metric.COMMIT_P99, micros.getValueAtPercentile(99) / 1e3);
-    return metrics;
   }
 
   private Map<Metric, Double> stream(Duration duration) throws InterruptedException {
@@ -183,7 +164,6 @@ final class Contender implements AutoCloseable {
   @Override
   public void close() throws InterruptedException {
     trial.close();
-    commits.close();
     driver.deleteTopic(topic);
   }
 }

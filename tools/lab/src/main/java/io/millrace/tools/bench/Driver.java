@@ -2,7 +2,6 @@ package io.millrace.tools.bench;
 
 import io.millrace.client.producer.ProducerConfig;
 import java.time.Duration;
-import java.util.List;
 import java.util.OptionalLong;
 import java.util.function.Consumer;
 
@@ -24,8 +23,6 @@ interface Driver {
 
   Sender sender(String topic, int partitions, ProducerConfig config);
 
-  Committer committer(String topic, String transactionalId, ProducerConfig config);
-
   /** Joins a new consumer group that has default settings and reads from the start. */
   Receiver receiver(String topic, String group);
 
@@ -44,15 +41,6 @@ interface Driver {
      */
     void send(Integer partition, byte[] key, byte[] value, Callback callback)
         throws InterruptedException;
-
-    @Override
-    void close();
-  }
-
-  /** A transactional producer. */
-  interface Committer extends AutoCloseable {
-    /** Writes the value to each of the partitions in one transaction, and waits for its commit. */
-    void commit(List<Integer> partitions, byte[] value);
 
     @Override
     void close();

@@ -77,8 +77,8 @@ final class KafkaDriver implements Driver, AutoCloseable {
         .orElse(Long.MAX_VALUE);
   }
 
-  private KafkaProducer<byte[], byte[]> producer(
-      int partitions, ProducerConfig config, String transactionalIdOrNull) {
+  @Override
+  public Sender sender(String topic, int partitions, ProducerConfig config) {
     // Kafka allocates every batch at its full size, so partly filled ones need additional memory.
     long bufferBytes = config.bufferBytes() + 2L * partitions * config.batchBytes();
     Map<String, Object> settings =
@@ -89,50 +89,14 @@ final class KafkaDriver implements Driver, AutoCloseable {
             "buffer.memory", Math.min(bufferBytes, Runtime.getRuntime().maxMemory() / 2),
             "max.block.ms", config.deliveryTimeout().toMillis(),
             "compression.type", Formats.of(config.compression()));
-    Map<String, Object> merged = withOverrides(settings);
-    if (transactionalIdOrNull != null) {
-      merged.put("transactional.id", transactionalIdOrNull);
-    }
     var bytes = new ByteArraySerializer();
-    return new KafkaProducer<>(merged, bytes, bytes);
-  }
-
-  @Override
-  public Sender sender(String topic, int partitions, ProducerConfig config) {
-    var producer = producer(partitions, config, null);
+    var producer = new KafkaProducer<>(withOverrides(settings), bytes, bytes);
     return new Sender() {
       @Override
       public void send(Integer partition, byte[] key, byte[] value, Callback callback) {
         producer.send(
             new ProducerRecord<>(topic, partition, key, value),
             (ack, error) -> callback.completed(error == null ? ack.partition() : -1, error));
-      }
-
-      @Override
-      public void close() {
-        producer.close(Duration.ZERO);
-      }
-    };
-  }
-
-  @Override
-  public Committer committer(String topic, String transactionalId, ProducerConfig config) {
-    var producer = producer(CommitLoad.RECORDS_PER_TRANSACTION, config, transactionalId);
-    return new Committer() {
-      private boolean initialized;
-
-      @Override
-      public void commit(List<Integer> partitions, byte[] value) {
-        if (!initialized) {
-          producer.initTransactions();
-          initialized = true;
-        }
-        producer.beginTransaction();
-        for (int partition : partitions) {
-          // A failed send also fails the commit.
-          var unused = producer.send(new ProducerRecord<>(topic, partition, null, value));
-        }
-        producer.commitTransaction();
       }
 
       @Override

@@ -4,12 +4,6 @@ package io.millrace.tools.bench;
 enum Metric {
   /** Records per second (higher is better). */
   THROUGHPUT("recordsPerSecond"),
-  /** Committed transactions per second (higher is better). */
-  COMMITS("commitsPerSecond"),
-  /** Time from the start of a transaction to the confirmation of its commit, p50, in ms. */
-  COMMIT_P50("commitP50Millis"),
-  /** The same, p99. */
-  COMMIT_P99("commitP99Millis"),
   /** Ack latency, p50, in ms. */
   ACK_P50("ackP50Millis"),
   /** Ack latency, p99, in ms. */

@@ -6,7 +6,6 @@ import io.millrace.client.admin.TopicSpec;
 import io.millrace.client.consumer.ConsumerConfig;
 import io.millrace.client.producer.ProducerConfig;
 import io.millrace.client.producer.ProducerRecord;
-import io.millrace.client.serialization.Serdes;
 import io.millrace.inspect.Calls;
 import io.millrace.inspect.ClusterOperations;
 import io.millrace.protocol.message.BrokerStatusResponse;
@@ -93,29 +92,6 @@ record MillraceDriver(MillraceClient client, Duration requestTimeout) implements
       @Override
       public void close() {
         producer.close(Duration.ZERO);
-      }
-    };
-  }
-
-  @Override
-  public Committer committer(String topic, String transactionalId, ProducerConfig config) {
-    var producer =
-        client.transactionalProducer(transactionalId, config, Serdes.bytes(), Serdes.bytes());
-    return new Committer() {
-      @Override
-      public void commit(List<Integer> partitions, byte[] value) {
-        producer.transact(
-            tx -> {
-              for (int partition : partitions) {
-                // A failed send also fails the commit.
-                var unused = tx.send(ProducerRecord.of(topic, partition, null, value));
-              }
-            });
-      }
-
-      @Override
-      public void close() {
-        producer.close();
       }
     };
   }

@@ -9,7 +9,6 @@ import io.millrace.protocol.topic.TopicSetting;
  * @param rate records per second, or {@link #PEAK}
  * @param backlog the number of records to store and then read, or 0 to produce during the runs
  * @param consumed whether a consumer group reads the records
- * @param transactions the number of transactional producers, or 0 for one plain producer
  */
 record Scenario(
     int rate,
@@ -19,8 +18,7 @@ record Scenario(
     int replicas,
     boolean keyed,
     Fsync fsync,
-    boolean consumed,
-    int transactions) {
+    boolean consumed) {
   static final int PEAK = 0;
 
   /** Which brokers fsync before the ack. */
@@ -56,9 +54,6 @@ record Scenario(
   @Override
   public String toString() {
     String load = rate == PEAK ? "peak" : Formats.count(rate) + "/s";
-    if (transactions > 0) {
-      load = Formats.count(transactions, "transactional producer");
-    }
     return String.join(
         ", ",
         backlog > 0 ? "backlog" : load,

@@ -9,7 +9,6 @@ import picocli.CommandLine.Option;
 /** The options of {@code bench compare} that select its scenarios. */
 final class ScenarioOptions {
   private static final long MAX_VALUE_BYTES = 512 << 10;
-  private static final int MAX_PRODUCERS = 1_000;
 
   enum Toggle {
     off,
@@ -23,14 +22,6 @@ final class ScenarioOptions {
       description =
           "Records per second; peak for no limit; or backlog, which a new consumer group reads. Default: 2000")
   private List<String> rates = List.of("2000");
-
-  @Option(
-      names = "--transactions",
-      split = ",",
-      paramLabel = "PRODUCERS",
-      description =
-          "Measure commits by this many producers. Replaces --rate, --keys and --consumer.")
-  private List<Integer> producerCounts = List.of();
 
   @Option(names = "--partitions", split = ",", paramLabel = "N", description = "Default: 12")
   private List<Integer> partitionCounts = List.of(12);
@@ -81,21 +72,7 @@ final class ScenarioOptions {
     for (int partitions : partitionCounts) {
       Quantities.requireAtLeast("--partitions", partitions, 1);
       for (Scenario.Fsync fsync : fsyncs) {
-        for (int producers : producerCounts) {
-          Quantities.requireInRange("--transactions", producers, 1, MAX_PRODUCERS);
-          scenarios.add(
-              new Scenario(
-                  Scenario.PEAK,
-                  0,
-                  (int) size,
-                  partitions,
-                  replicas,
-                  false,
-                  fsync,
-                  false,
-                  producers));
-        }
-        for (String rate : producerCounts.isEmpty() ? rates : List.<String>of()) {
+        for (String rate : rates) {
           keys.forEach(keyed -> scenarios.add(scenario(rate, partitions, keyed, fsync)));
         }
       }
@@ -116,7 +93,6 @@ final class ScenarioOptions {
         replicas,
         keyed == Toggle.on,
         fsync,
-        consumer == Toggle.on || rate.equals("backlog"),
-        0);
+        consumer == Toggle.on || rate.equals("backlog"));
   }
 }

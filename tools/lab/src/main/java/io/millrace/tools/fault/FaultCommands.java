@@ -45,22 +45,16 @@ public final class FaultCommands {
     LocalCluster cluster = LocalCluster.open(context.localHome());
     FaultPlan plan = planner.apply(cluster.file());
     try (MillraceClient client = cluster.connect(REQUEST_TIMEOUT)) {
+      ClusterOperations operations = ClusterOperations.of(client.admin());
       var merged = new TreeMap<Integer, List<PeerFaults>>();
       for (int id : plan.brokers()) {
         cluster.broker(id).requireRunning();
-        merged.put(
-            id,
-            plan.addTo(
-                Calls.await(
-                    ClusterOperations.of(client.admin()).networkFaults(id), REQUEST_TIMEOUT)));
+        merged.put(id, plan.addTo(Calls.await(operations.networkFaults(id), REQUEST_TIMEOUT)));
       }
+      String peers = Formats.brokers(plan.peers());
       for (int id : plan.brokers()) {
-        Calls.await(
-            ClusterOperations.of(client.admin()).setNetworkFaults(id, merged.get(id)),
-            REQUEST_TIMEOUT);
-        context
-            .progress()
-            .step("injected faults between broker %d and %s", id, Formats.brokers(plan.peers()));
+        Calls.await(operations.setNetworkFaults(id, merged.get(id)), REQUEST_TIMEOUT);
+        context.progress().step("injected faults between broker %d and %s", id, peers);
       }
     }
     context.progress().step("remove them with: bin/millrace cluster heal");

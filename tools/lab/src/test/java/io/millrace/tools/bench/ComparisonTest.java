@@ -9,7 +9,7 @@ import org.junit.jupiter.api.Test;
 
 class ComparisonTest {
   private static final Scenario SCENARIO =
-      new Scenario(1_000, 0, 100, 12, 3, true, Scenario.Fsync.off, true, 0);
+      new Scenario(1_000, 0, 100, 12, 3, true, Scenario.Fsync.off, true);
 
   private static Comparison.Runs runs(double throughput, Double... latencies) {
     return new Comparison.Runs(

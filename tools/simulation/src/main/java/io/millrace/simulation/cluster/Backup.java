@@ -31,31 +31,12 @@ import java.util.function.ToIntFunction;
 /**
  * A cut and a copy of its partitions, in memory. It follows the steps of the commands {@code
  * backup} and {@code restore}, which need real files and threads.
+ *
+ * <p>The instant of the cut lies between {@code began} and {@code ended}.
  */
-final class Backup {
+record Backup(Cut cut, double began, double ended, List<Backup.Copy> copies) {
 
-  private record Copy(
-      CapturedReplica replica, List<ByteBuffer> entries, List<ByteBuffer> compacted) {}
-
-  private final Cut cut;
-  private final double began;
-  private final double ended;
-  private final List<Copy> copies = new ArrayList<>();
-
-  /** The instant of the cut lies between the two times. */
-  Backup(Cut cut, double began, double ended) {
-    this.cut = cut;
-    this.began = began;
-    this.ended = ended;
-  }
-
-  double began() {
-    return began;
-  }
-
-  double ended() {
-    return ended;
-  }
+  record Copy(CapturedReplica replica, List<ByteBuffer> entries, List<ByteBuffer> compacted) {}
 
   /** Returns false if the record is certainly not in the backup. */
   boolean mayHave(Write write) {
@@ -82,7 +63,8 @@ final class Backup {
   }
 
   /** Copies the partitions, or throws {@link MillraceException}. */
-  Backup download(Client client) {
+  static Backup download(Client client, Cut cut, double began, double ended) {
+    List<Copy> copies = new ArrayList<>();
     for (CapturedReplica replica : cut.getReplicasList()) {
       var request =
           BackupRequest.newBuilder()
@@ -98,24 +80,19 @@ final class Backup {
               replica.getLastIndex() + 1);
       CompactedInfo file = replica.getCompacted().getInfo();
       request.setStep(BackupRequest.Step.READ_COMPACTED).setCompacted(file);
-      copies.add(
-          new Copy(
-              replica,
-              entries,
-              read(client, replica, request, file.getStartOffset(), file.getEndOffset())));
+      var compacted = read(client, replica, request, file.getStartOffset(), file.getEndOffset());
+      copies.add(new Copy(replica, entries, compacted));
     }
-    return this;
+    return new Backup(cut, began, ended, copies);
   }
 
   private static List<ByteBuffer> read(
       Client client, CapturedReplica replica, BackupRequest.Builder request, long first, long end) {
     List<ByteBuffer> batches = new ArrayList<>();
     for (long next = first; next < end; ) {
-      for (ByteBuffer batch :
-          BatchReader.split(
-              client
-                  .exchange(replica.getBroker(), ApiKind.BACKUP, request.setPosition(next), null)
-                  .payload())) {
+      var response =
+          client.exchange(replica.getBroker(), ApiKind.BACKUP, request.setPosition(next), null);
+      for (ByteBuffer batch : BatchReader.split(response.payload())) {
         if (next < end) {
           batches.add(batch.slice());
           next = request.hasCompacted() ? CopiedBatches.offsetAfter(batch.slice()) : next + 1;

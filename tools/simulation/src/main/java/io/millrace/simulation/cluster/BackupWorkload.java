@@ -85,7 +85,7 @@ final class BackupWorkload {
     if (complete && activity > keptActivity) {
       client.tryQuietly(
           () -> {
-            kept = new Backup(cut.build(), began, ended).download(client);
+            kept = Backup.download(client, cut.build(), began, ended);
             keptActivity = activity;
           });
     }
@@ -97,10 +97,8 @@ final class BackupWorkload {
     request.setStep(BackupRequest.Step.READ_CUT);
     ByteBuffer bytes =
         client.exchange(broker, ApiKind.BACKUP, request.setPosition(0), null).payload();
-    client.call(
-        broker,
-        ApiKind.BACKUP,
-        request.setPosition(bytes.remaining())); // Reading its end frees the cut.
+    // Reading its end frees the cut.
+    client.call(broker, ApiKind.BACKUP, request.setPosition(bytes.remaining()));
     Cut part = Client.parse(Cut.parser(), bytes);
     long seen = Math.max(cut.getSeenMetadataIndex(), part.getSeenMetadataIndex());
     cut.mergeFrom(part).setSeenMetadataIndex(seen);

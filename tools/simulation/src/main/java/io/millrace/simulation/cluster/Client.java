@@ -379,9 +379,8 @@ final class Client {
               name,
               result.getError().getText());
           check(result.getError());
-          request
-              .getPartitionsBuilder(0)
-              .setUnreadable(from.getPosition()); // In case decoding fails.
+          // In case decoding fails.
+          request.getPartitionsBuilder(0).setUnreadable(from.getPosition());
           long next =
               result.getAbortedList().stream()
                   .mapToLong(OffsetRange::getEnd)

@@ -179,8 +179,8 @@ final class FaultInjector {
                 .addPartitions(move));
       }
       case RESIZE -> {
-        run.brokers.forEach(
-            each -> recovering.add(each.id())); // Any of them may have the only copy.
+        // Any of them may have the only copy.
+        run.brokers.forEach(each -> recovering.add(each.id()));
         shrunkTopic = anyReplicatedTopic();
         setReplicas(1, operator);
       }
@@ -302,8 +302,8 @@ final class FaultInjector {
     } else {
       tell("drops the responses of broker %d to its clients", id);
       network.cut(id, Run.CLIENT_HOST);
-      run.brokers.forEach(
-          each -> impaired.add(each.id())); // Its peers have no reason to replace it.
+      // Its peers have no reason to replace it.
+      run.brokers.forEach(each -> impaired.add(each.id()));
     }
   }
 

@@ -261,8 +261,8 @@ final class GroupWorkload implements Workload {
     try {
       return request.getAsBoolean();
     } catch (MillraceException e) {
-      Client.expect(
-          e, ErrorCode.CLAIM_FENCED, ErrorCode.NOT_CLAIMED); // A restore forgets the claims.
+      // A restore forgets the claims.
+      Client.expect(e, ErrorCode.CLAIM_FENCED, ErrorCode.NOT_CLAIMED);
       return false;
     }
   }

@@ -82,13 +82,11 @@ final class HealthCheck {
       partitions = Math.max(partitions, all.size());
       BrokerStatusResponse status =
           client.call(broker.id(), ApiKind.BROKER_STATUS, BrokerStatusRequest.newBuilder());
-      status
-          .getReplicasList()
-          .forEach(
-              replica ->
-                  groups
-                      .computeIfAbsent(replica.getGroup(), name -> new TreeMap<>())
-                      .put(broker.id(), replica));
+      for (ReplicaStatus replica : status.getReplicasList()) {
+        groups
+            .computeIfAbsent(replica.getGroup(), name -> new TreeMap<>())
+            .put(broker.id(), replica);
+      }
     }
     require(groups.size() > partitions, "some partitions have no replica");
     groups.forEach(this::checkMembers);

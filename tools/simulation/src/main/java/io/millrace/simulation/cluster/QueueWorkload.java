@@ -260,13 +260,10 @@ final class QueueWorkload implements Workload {
     long end = client.latest(deadLetters);
     for (long position = 0; position < end; ) {
       Client.Fetched fetched = client.fetch(deadLetters, position);
-      fetched
-          .records()
-          .forEach(
-              letter ->
-                  checker.deadLettered(
-                      idOf(Write.of(run, letter)),
-                      Write.numberIn(letter, FailureHeaderNames.ATTEMPTS)));
+      for (RecordView letter : fetched.records()) {
+        checker.deadLettered(
+            idOf(Write.of(run, letter)), Write.numberIn(letter, FailureHeaderNames.ATTEMPTS));
+      }
       position = fetched.next();
     }
     if (!mayHaveExpired()) {

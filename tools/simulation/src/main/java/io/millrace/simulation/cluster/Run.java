@@ -212,8 +212,8 @@ final class Run {
   private void verify(Client operator) {
     tell("operator", "stops the workloads, and reads everything again");
     clientsStopped = true;
-    operator.waitUntil(
-        () -> busyClients == 0, Integer.MAX_VALUE); // The progress check limits this wait.
+    // The progress check limits this wait.
+    operator.waitUntil(() -> busyClients == 0, Integer.MAX_VALUE);
     topics.forEach(topic -> topic.refresh(operator));
     for (Workload workload : workloads) {
       String name = "the final check of " + workload.getClass().getSimpleName();

@@ -82,8 +82,8 @@ final class Topic {
           ApiKind.CREATE_TOPIC,
           CreateTopicRequest.newBuilder().setName(name).setSettings(settings));
     } catch (MillraceException e) {
-      Client.expect(
-          e, ErrorCode.TOPIC_EXISTS); // The first elections took longer than the first attempt.
+      // The first elections took longer than the first attempt.
+      Client.expect(e, ErrorCode.TOPIC_EXISTS);
     }
     run.topics.add(this);
     return refresh(operator);

@@ -215,8 +215,8 @@ public final class EventQueue {
 
     private void awaitTurn() {
       while (running != this) {
-        Thread
-            .interrupted(); // A task has restored a simulated interrupt, which would end the park.
+        // A task has restored a simulated interrupt, which would end the park.
+        Thread.interrupted();
         LockSupport.park();
       }
     }

@@ -180,7 +180,8 @@ public final class TortureCommand extends Subcommand {
             "kafka.forwarded.listen", broker -> ClientProxy.forwarded(broker.kafkaAddress()));
       }
       // The brokers restart too often to benefit from the optimizing compiler.
-      local.up(List.of("-XX:TieredStopAtLevel=1"), TestCluster.RECOVERY_TIMEOUT, progress);
+      var javaOptions = List.of("-XX:TieredStopAtLevel=1", "-ea:io.millrace...");
+      local.up(javaOptions, TestCluster.RECOVERY_TIMEOUT, progress);
       Stream<Step> schedule =
           Step.random(seed, faults)
               .takeWhile(step -> continueFaults())

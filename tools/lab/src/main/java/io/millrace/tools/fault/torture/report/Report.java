@@ -10,8 +10,17 @@ import java.util.Locale;
 import java.util.TreeMap;
 import java.util.stream.Collectors;
 
-/** The result of a torture run or a simulation. */
-public final class Report {
+/**
+ * The result of a torture run or a simulation.
+ *
+ * @param violations examples of each broken guarantee. The run passed if there are none.
+ */
+public record Report(
+    Instant start,
+    double seconds,
+    List<History.Operation> operations,
+    List<History.Band> faults,
+    List<String> violations) {
 
   private static final String PAGE =
       """
@@ -34,40 +43,12 @@ public final class Report {
       </html>
       """;
 
-  private final Instant start;
-  private final double seconds;
-  private final List<History.Operation> operations;
-  private final List<History.Band> faults;
-  private final List<String> violations;
-
-  Report(
-      Instant start,
-      double seconds,
-      List<History.Operation> operations,
-      List<History.Band> faults,
-      List<String> violations) {
-    this.start = start;
-    this.seconds = seconds;
-    this.operations = operations;
-    this.faults = faults;
-    this.violations = violations;
-  }
-
   public int operationCount() {
     return operations.size();
   }
 
   public int faultCount() {
     return faults.size();
-  }
-
-  public double seconds() {
-    return seconds;
-  }
-
-  /** Returns examples of each broken guarantee. The run passed if there are none. */
-  public List<String> violations() {
-    return violations;
   }
 
   public String verdict() {

@@ -97,13 +97,7 @@ public final class GrowthWorkload implements TortureWorkload {
     sender.finish(TestCluster.RECOVERY_TIMEOUT, () -> false);
     List<TopicPartition> partitions =
         IntStream.range(0, target).mapToObj(number -> new TopicPartition(TOPIC, number)).toList();
-    var ends =
-        context
-            .history()
-            .retry(
-                "latest",
-                TOPIC,
-                () -> context.client().admin().listOffsets(partitions, OffsetSpec.latest()));
+    var ends = context.latest(TOPIC, partitions);
     Waits.Condition<RuntimeException> drained =
         () -> {
           consume();

@@ -5,6 +5,7 @@ import com.google.protobuf.Descriptors.FieldDescriptor;
 import com.google.protobuf.InvalidProtocolBufferException;
 import com.google.protobuf.Message;
 import com.google.protobuf.Parser;
+import io.millrace.broker.common.Uuids;
 import io.millrace.client.MillraceClient;
 import io.millrace.client.internal.network.Api;
 import io.millrace.client.internal.network.BrokerAddress;
@@ -108,7 +109,7 @@ record NativeRequests(MillraceClient client, List<String> addresses, UUID topicI
       case BYTE_STRING -> {
         byte[] bytes = shape.bytes(path);
         boolean isTopic = path.endsWith(".topic_id") && bytes.length == 0 && !shape.ownsTopic();
-        yield ByteString.copyFrom(isTopic ? topicIdBytes() : bytes);
+        yield isTopic ? Uuids.toBytes(topicId) : ByteString.copyFrom(bytes);
       }
       case ENUM -> {
         var values = field.getEnumType().getValues();
@@ -116,13 +117,6 @@ record NativeRequests(MillraceClient client, List<String> addresses, UUID topicI
       }
       case MESSAGE -> generate(parent.newBuilderForField(field), path, shape, payload);
     };
-  }
-
-  private byte[] topicIdBytes() {
-    return ByteBuffer.allocate(2 * Long.BYTES)
-        .putLong(topicId.getMostSignificantBits())
-        .putLong(topicId.getLeastSignificantBits())
-        .array();
   }
 
   private static void inspect(Object value, RequestShape shape) {

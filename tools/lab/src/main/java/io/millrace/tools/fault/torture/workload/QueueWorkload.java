@@ -4,12 +4,9 @@ import static java.nio.charset.StandardCharsets.UTF_8;
 
 import io.millrace.client.MillraceClient;
 import io.millrace.client.admin.Admin;
-import io.millrace.client.admin.OffsetSpec;
 import io.millrace.client.admin.QueueAdmin;
 import io.millrace.client.admin.QueueSpec;
 import io.millrace.client.admin.TopicSpec;
-import io.millrace.client.consumer.ConsumerRecord;
-import io.millrace.client.consumer.DataLossPolicy;
 import io.millrace.client.consumer.FailureHeaders;
 import io.millrace.client.producer.Priority;
 import io.millrace.client.producer.Producer;
@@ -17,7 +14,6 @@ import io.millrace.client.producer.ProducerConfig;
 import io.millrace.client.producer.ProducerRecord;
 import io.millrace.common.TopicPartition;
 import io.millrace.inspect.Calls;
-import io.millrace.inspect.RecordScanner;
 import io.millrace.tools.cli.CommandException;
 import io.millrace.tools.cli.Stopwatch;
 import io.millrace.tools.fault.Violation;
@@ -220,28 +216,18 @@ public final class QueueWorkload implements TortureWorkload {
 
   private void readDeadLetters(QueueSpec queue, QueueChecker checker) throws InterruptedException {
     var partition = new TopicPartition(queue.deadLetterTopic(), 0);
-    try (var scanner =
-        new RecordScanner(
-            context.client(),
-            Map.of(partition, 0L),
-            Map.of(partition, highWatermark(partition)),
-            DataLossPolicy.FAIL)) {
-      ConsumerRecord<byte[], byte[]> letter;
-      while ((letter = scanner.next(TestCluster.RECOVERY_TIMEOUT)) != null) {
-        FailureHeaders failure = FailureHeaders.of(letter);
-        var id = new QueueChecker.RecordId(failure.originPartition(), failure.originOffset());
-        context.checker().observed(PARTITIONS.get(id.partition()), id.offset(), letter.value());
-        checker.deadLettered(id, failure.attempts());
-      }
-    }
+    context.scan(
+        Map.of(partition, 0L),
+        Map.of(partition, highWatermark(partition)),
+        letter -> {
+          FailureHeaders failure = FailureHeaders.of(letter);
+          var id = new QueueChecker.RecordId(failure.originPartition(), failure.originOffset());
+          context.checker().observed(PARTITIONS.get(id.partition()), id.offset(), letter.value());
+          checker.deadLettered(id, failure.attempts());
+        });
   }
 
   private long highWatermark(TopicPartition partition) throws InterruptedException {
-    return context
-        .history()
-        .retry(
-            "latest", partition, () -> admin.listOffsets(List.of(partition), OffsetSpec.latest()))
-        .get(partition)
-        .offset();
+    return context.latest(partition, List.of(partition)).get(partition).offset();
   }
 }

@@ -1,15 +1,10 @@
 package io.millrace.tools.fault.torture.workload;
 
-import io.millrace.client.admin.Admin.OffsetAndTime;
-import io.millrace.client.admin.OffsetSpec;
 import io.millrace.client.admin.TopicDescription;
 import io.millrace.client.admin.TopicSpec;
-import io.millrace.client.consumer.ConsumerRecord;
-import io.millrace.client.consumer.DataLossPolicy;
 import io.millrace.client.producer.ProducerConfig;
 import io.millrace.client.producer.RecordMetadata;
 import io.millrace.common.TopicPartition;
-import io.millrace.inspect.RecordScanner;
 import io.millrace.tools.fault.LoadRecords;
 import io.millrace.tools.fault.LoadVerifier;
 import io.millrace.tools.fault.ReadBack;
@@ -57,7 +52,7 @@ public final class RecordWorkload implements TortureWorkload, Workload.AckListen
                 .replicas(3)
                 .segmentBytes(SEGMENT_BYTES)
                 .retention(Duration.ofDays(7)));
-    highWatermarks(); // Waits for the first leaders.
+    context.latest(TOPIC, PARTITIONS); // Waits for the first leaders.
     start(topic, Duration.ofMinutes(5));
     start(topic, Duration.ofSeconds(3));
   }
@@ -123,34 +118,14 @@ public final class RecordWorkload implements TortureWorkload, Workload.AckListen
 
   /** Finds records that were lost or replaced after the readers had passed them. */
   private void readAgain() throws InterruptedException {
-    var ends = highWatermarks();
+    var ends = context.latest(TOPIC, PARTITIONS);
     for (TopicPartition partition : PARTITIONS) {
-      long next = 0;
-      try (var scanner =
-          new RecordScanner(
-              context.client(),
-              Map.of(partition, 0L),
-              Map.of(partition, ends.get(partition).offset()),
-              DataLossPolicy.FAIL)) {
-        ConsumerRecord<byte[], byte[]> record;
-        while ((record = scanner.next(TestCluster.RECOVERY_TIMEOUT)) != null) {
-          checker.observed(record);
-          next++;
-        }
-      }
+      long end = ends.get(partition).offset();
+      long next = context.scan(Map.of(partition, 0L), Map.of(partition, end), checker::observed);
       long expected = checker.highWatermark(partition);
       checker.check(
           next == expected, Violation.LOST, "%s has %d of %d records", partition, next, expected);
     }
-  }
-
-  private Map<TopicPartition, OffsetAndTime> highWatermarks() throws InterruptedException {
-    return context
-        .history()
-        .retry(
-            "latest",
-            TOPIC,
-            () -> context.client().admin().listOffsets(PARTITIONS, OffsetSpec.latest()));
   }
 
   @Override

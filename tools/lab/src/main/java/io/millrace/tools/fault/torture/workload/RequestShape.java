@@ -262,8 +262,8 @@ public final class RequestShape {
     if (extremeBatch == null) {
       ExtremeBatch kind = ExtremeBatch.values()[choose("kind", ExtremeBatch.values().length)];
       var codecs = List.of(Compression.GZIP, Compression.SNAPPY, Compression.LZ4, Compression.ZSTD);
-      synchronized (
-          ExtremeBatch.class) { // Building takes 60 MiB, perhaps of the brokers' own heap.
+      // Building takes 60 MiB, perhaps of the brokers' own heap.
+      synchronized (ExtremeBatch.class) {
         extremeBatch =
             kind.build(codecs.get(choose("codec", codecs.size())), System.currentTimeMillis());
       }

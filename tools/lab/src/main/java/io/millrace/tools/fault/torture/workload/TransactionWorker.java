@@ -75,7 +75,7 @@ final class TransactionWorker {
 
   /** Runs a transaction with new values, and returns whether it is known to be committed. */
   synchronized boolean write() {
-    return transact(List.of()) == Ending.COMMITTED;
+    return run(List.of(), this::conclude) == Ending.COMMITTED;
   }
 
   /** Copies one poll. It retries the same input after its own abort, and else starts afresh. */
@@ -86,7 +86,7 @@ final class TransactionWorker {
     if (input.isEmpty()) {
       return;
     }
-    Ending ending = transact(input);
+    Ending ending = run(input, this::conclude);
     if (ending != Ending.ABORTED_ON_PURPOSE) {
       input = List.of();
     }
@@ -104,10 +104,6 @@ final class TransactionWorker {
           action.run();
           throw new MillraceException(ErrorCode.TRANSACTION_ABORTED, ON_PURPOSE);
         });
-  }
-
-  private Ending transact(List<Item> originals) {
-    return run(originals, this::conclude);
   }
 
   /** Chooses what happens after the sends. Most transactions end with their sends in flight. */

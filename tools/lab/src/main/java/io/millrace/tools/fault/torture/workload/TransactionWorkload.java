@@ -1,13 +1,9 @@
 package io.millrace.tools.fault.torture.workload;
 
 import io.millrace.client.admin.Admin;
-import io.millrace.client.admin.OffsetSpec;
 import io.millrace.client.admin.TopicSpec;
-import io.millrace.client.consumer.ConsumerRecord;
-import io.millrace.client.consumer.DataLossPolicy;
 import io.millrace.common.TopicPartition;
 import io.millrace.inspect.ClusterOperations;
-import io.millrace.inspect.RecordScanner;
 import io.millrace.protocol.message.BrokerStatusResponse;
 import io.millrace.protocol.message.ReplicaStatus;
 import io.millrace.tools.cli.Waits;
@@ -166,12 +162,11 @@ public final class TransactionWorkload implements TortureWorkload {
   private boolean catchUp() throws InterruptedException {
     copiers.forEach(TransactionWorker::copy);
     Map<TopicPartition, Long> ends = awaitStableEnds();
-    try (var scanner = new RecordScanner(context.client(), positions, ends, DataLossPolicy.FAIL)) {
-      ConsumerRecord<byte[], byte[]> record;
-      while ((record = scanner.next(TestCluster.RECOVERY_TIMEOUT)) != null) {
-        checker.read(TransactionChecker.FINAL_READER, NativeTransactionClient.itemOf(record));
-      }
-    }
+    context.scan(
+        positions,
+        ends,
+        record ->
+            checker.read(TransactionChecker.FINAL_READER, NativeTransactionClient.itemOf(record)));
     positions.putAll(ends);
     writers.forEach(TransactionWorker::read);
     var scratch = new Checker();
@@ -188,8 +183,7 @@ public final class TransactionWorkload implements TortureWorkload {
         200,
         () -> {
           context
-              .history()
-              .retry("latest", PREFIX, () -> admin.listOffsets(PARTITIONS, OffsetSpec.latest()))
+              .latest(PREFIX, PARTITIONS)
               .forEach((partition, latest) -> ends.put(partition, latest.offset()));
           return PARTITIONS.stream().allMatch(each -> ends.get(each) >= highWatermarks.get(each));
         });
