@@ -41,7 +41,7 @@
     <test.limits.directory>${maven.multiModuleProjectDirectory}/.mvn/test-limits</test.limits.directory>
     <test.forks>1</test.forks>
     <!-- The default integration tests mostly wait. The others start processes, so fewer run at once. -->
-    <it.forks>4</it.forks>
+    <it.forks>6</it.forks>
     <skipTests>false</skipTests>
     <skipUnitTests>${skipTests}</skipUnitTests>
     <!-- The integration tests that run without a profile. A module with many of them lists some. -->

@@ -11,6 +11,11 @@
   <name>millrace-client-core</name>
   <description>The Java client before relocation. Applications depend on millrace-client.</description>
 
+  <properties>
+    <!-- The long scenarios of the consumer's engine run with -Pextended. -->
+    <it.default>none</it.default>
+  </properties>
+
   <dependencies>
     <dependency>
       <groupId>io.millrace</groupId>

@@ -12,7 +12,8 @@
   <description>Configures the client and runs annotated listeners in Spring Boot 3 and 4.</description>
 
   <properties>
-    <it.default>StarterIT</it.default>
+    <!-- The tests that start applications run with -Pextended. -->
+    <it.default>none</it.default>
   </properties>
 
   <dependencies>

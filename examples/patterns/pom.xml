@@ -14,7 +14,8 @@
   <properties>
     <nullaway.level>OFF</nullaway.level>
     <it.forks>2</it.forks>
-    <it.default>ExampleCommandIT</it.default>
+    <!-- The examples run with -Pextended. -->
+    <it.default>none</it.default>
   </properties>
 
   <dependencies>

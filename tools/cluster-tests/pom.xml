@@ -13,17 +13,15 @@
 
   <properties>
     <maven.install.skip>true</maven.install.skip>
-    <test.forks>2</test.forks>
+    <test.forks>3</test.forks>
     <!-- The tests that docs/guarantees.md cites. -->
     <it.guarantees>
       ClockStepIT, ConsumerBoundsIT, EmbeddedClusterIT, GroupsIT, KafkaTransactionIT, LeadershipIT,
       MinorityIT, NetworkFaultsIT, PowerLossIT, QueueBrokerIT, QueueConsumerIT, ResyncIT,
       RetentionIT, TransactionIT, BackupIT
     </it.guarantees>
-    <!-- Adds a short test for security, the console, the command line and the documentation. -->
-    <it.default>
-      ${it.guarantees}, LoginIT, AuthorizationIT, ConsoleIT, GroupCommandIT, TourIT, DocumentationIT
-    </it.default>
+    <!-- Adds a short test for security and one for the documentation. -->
+    <it.default>${it.guarantees}, LoginIT, DocumentationIT</it.default>
   </properties>
 
   <dependencies>

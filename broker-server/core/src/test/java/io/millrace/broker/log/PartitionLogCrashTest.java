@@ -4,7 +4,10 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import java.io.IOException;
 import java.util.Random;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
 
 /** Crashes fixed scenarios at every file operation. */
 class PartitionLogCrashTest {
@@ -61,10 +64,6 @@ class PartitionLogCrashTest {
     script -> script.reopen(),
   };
 
-  private static LogScript run(long seed, long killAt) {
-    return run(SCENARIO, seed, killAt);
-  }
-
   private static LogScript run(Step[] scenario, long seed, long killAt) {
     LogScript script = new LogScript(seed, FsyncPolicy.ALWAYS, SEGMENT_BYTES);
     if (killAt > 0) {
@@ -82,33 +81,31 @@ class PartitionLogCrashTest {
   }
 
   @Test
-  void recoversFromCrashAtEveryOperation() throws IOException {
-    for (long seed = 1; seed <= 3; seed++) {
-      LogScript whole = run(seed, 0);
-      long operations = whole.disk.operations();
-      assertThat(operations).isGreaterThan(150);
-      for (long killAt = 1; killAt <= operations; killAt++) {
-        crash(seed, killAt, false);
-        crash(seed, killAt, true);
-      }
-    }
+  void recoversFromCrashAtEveryOperation() {
+    crashAtEveryOperation(SCENARIO, 1);
   }
 
   /** Dropped segments may reappear, but without a gap. */
   @Test
-  void recoversFromCrashDuringSegmentDeletion() throws IOException {
-    for (long seed = 1; seed <= 4; seed++) {
-      long operations = run(DROPS, seed, 0).disk.operations();
-      assertThat(operations).isGreaterThan(150);
-      for (long killAt = 1; killAt <= operations; killAt++) {
-        crash(DROPS, seed, killAt, false);
-        crash(DROPS, seed, killAt, true);
-      }
-    }
+  void recoversFromCrashDuringSegmentDeletion() {
+    crashAtEveryOperation(DROPS, 1);
   }
 
-  private static void crash(long seed, long killAt, boolean power) {
-    crash(SCENARIO, seed, killAt, power);
+  @Tag("faults")
+  @ParameterizedTest
+  @ValueSource(longs = {2, 3, 4})
+  void recoversWithOtherSizesAndTornWrites(long seed) {
+    crashAtEveryOperation(SCENARIO, seed);
+    crashAtEveryOperation(DROPS, seed);
+  }
+
+  private static void crashAtEveryOperation(Step[] scenario, long seed) {
+    long operations = run(scenario, seed, 0).disk.operations();
+    assertThat(operations).isGreaterThan(150);
+    for (long killAt = 1; killAt <= operations; killAt++) {
+      crash(scenario, seed, killAt, false);
+      crash(scenario, seed, killAt, true);
+    }
   }
 
   private static void crash(Step[] scenario, long seed, long killAt, boolean power) {
