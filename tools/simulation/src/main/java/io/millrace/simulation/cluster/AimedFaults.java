@@ -21,6 +21,11 @@ final class AimedFaults {
 
   private enum Strike {
     CRASH,
+    /**
+     * Follows every failure of the journal that is struck. Each log must then fsync the appends of
+     * the failed commit by itself, and only a power loss shows whether it has.
+     */
+    POWER_CUT,
     CASCADE,
     DEPOSE,
     /** Stretches the moment, so that other requests fall into it. */
@@ -83,7 +88,8 @@ final class AimedFaults {
     striking = true;
     run.tell("saboteur", "aims at %s, which has reached %s", broker, Formats.of(mark));
     run.hurryClients();
-    Strike strike = run.anyOf(STRIKES);
+    boolean cutsPower = mark == Mark.FAILED_JOURNAL && run.faults.admitPowerLoss(broker);
+    Strike strike = cutsPower ? Strike.POWER_CUT : run.anyOf(STRIKES);
     // The task that has reached the mark cannot be interrupted, except by its disk and its links.
     if (strike == Strike.CRASH) {
       disturbDisk(broker);
@@ -95,6 +101,7 @@ final class AimedFaults {
           sleepEither(5, 100);
           switch (strike) {
             case CRASH -> crash(broker, mark);
+            case POWER_CUT -> cutPower(broker);
             case CASCADE -> cascade(broker);
             case DEPOSE -> depose(broker);
             case SLOW_DOWN -> {
@@ -146,6 +153,13 @@ final class AimedFaults {
     if (bootsBadly) {
       depose(broker);
     }
+  }
+
+  private void cutPower(SimulatedBroker broker) {
+    run.tell("saboteur", "cuts the power of %s", broker);
+    broker.losePower();
+    sleepEither(50, 2000);
+    run.faults.startIfDown(broker);
   }
 
   /**
