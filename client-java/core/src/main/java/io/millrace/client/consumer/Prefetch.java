@@ -10,8 +10,8 @@ import org.jspecify.annotations.Nullable;
  * Prefetch.of(200).withMaxPollRecords(50)}.
  *
  * <p>Partitions share the limits fairly. A partition that is the only busy one can use at least
- * seven eighths of {@code records}. The rest is reserved so that the others can always start. A limit
- * below eight has no such reserve.
+ * seven eighths of {@code records}. The rest is reserved so that the others can always start. A
+ * limit below eight has no such reserve.
  *
  * <p>A consumer that processes several times {@code records} in 250 ms also reads ahead by that
  * amount, within {@code bytes}. Those records are only buffered, not delivered. Setting {@code
