@@ -7,6 +7,7 @@ import io.millrace.client.consumer.BatchHandler;
 import io.millrace.client.consumer.Consumer;
 import io.millrace.client.consumer.ConsumerConfig;
 import io.millrace.client.consumer.ConsumerRecord;
+import io.millrace.client.consumer.HandlerInterceptor.Call;
 import io.millrace.client.consumer.Reader;
 import io.millrace.client.consumer.ReaderConfig;
 import io.millrace.client.consumer.RecordHandler;
@@ -311,10 +312,14 @@ public final class MillraceClient implements AutoCloseable {
       Serde<V> values,
       Handler<ConsumerRecord<K, V>> handler) {
     checkOpen();
+    Checks.notNull("config", config);
     FailurePublisher publisher = new FailurePublisher(context, admin, this::producer);
+    Handler<ConsumerRecord<K, V>> intercepted =
+        handler.intercepted(
+            config.interceptors(), records -> new Call(config.group(), null, List.copyOf(records)));
     return start(
         new HandlerSubscription<>(
-            context, config, new RecordDecoder<>(keys, values), publisher, handler));
+            context, config, new RecordDecoder<>(keys, values), publisher, intercepted));
   }
 
   private <M extends AbstractGroupMember<?, ?>> M start(M member) {
@@ -387,14 +392,18 @@ public final class MillraceClient implements AutoCloseable {
       Serde<V> values,
       Handler<QueueRecord<K, V>> handler) {
     checkOpen();
+    Checks.notNull("config", config);
+    Handler<QueueRecord<K, V>> intercepted =
+        handler.intercepted(
+            config.interceptors(),
+            jobs ->
+                new Call(
+                    null,
+                    config.queue(),
+                    jobs.stream().<ConsumerRecord<?, ?>>map(QueueRecord::record).toList()));
+    var decoder = new RecordDecoder<>(keys, values);
     return register(
-        QueueWorkers.start(
-            context,
-            queueJobs,
-            Checks.notNull("config", config),
-            new RecordDecoder<>(keys, values),
-            handler,
-            consumers::remove));
+        QueueWorkers.start(context, queueJobs, config, decoder, intercepted, consumers::remove));
   }
 
   private <M extends StagedClose> M register(M member) {

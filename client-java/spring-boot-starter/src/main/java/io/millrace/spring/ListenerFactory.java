@@ -2,20 +2,15 @@ package io.millrace.spring;
 
 import io.millrace.client.MillraceClient;
 import io.millrace.client.consumer.AckMode;
-import io.millrace.client.consumer.AsyncRecordHandler;
-import io.millrace.client.consumer.BatchHandler;
 import io.millrace.client.consumer.ConsumerConfig;
 import io.millrace.client.consumer.ConsumerRecord;
 import io.millrace.client.consumer.FailureKind;
 import io.millrace.client.consumer.FailurePolicy;
-import io.millrace.client.consumer.RecordHandler;
 import io.millrace.client.consumer.Subscription;
 import io.millrace.client.consumer.SubscriptionControl;
 import io.millrace.client.metrics.ClientMetrics;
 import io.millrace.client.metrics.Instrumentation;
-import io.millrace.client.queue.AsyncQueueHandler;
 import io.millrace.client.queue.QueueConsumerConfig;
-import io.millrace.client.queue.QueueHandler;
 import io.millrace.client.queue.QueueRecord;
 import io.millrace.client.queue.QueueSubscription;
 import io.millrace.client.serialization.Serde;
@@ -30,6 +25,7 @@ import java.util.concurrent.Executor;
 import java.util.function.BiFunction;
 import java.util.function.Function;
 import java.util.function.Supplier;
+import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 import org.springframework.aop.framework.AopProxyUtils;
 import org.springframework.aop.framework.autoproxy.AutoProxyUtils;
@@ -80,8 +76,8 @@ final class ListenerFactory {
   private <A extends Annotation> List<Listener> find(
       String bean, Class<A> annotation, BiFunction<A, Method, Listener> create) {
     if (ScopedProxyUtils.isScopedTarget(bean)) {
-      return List
-          .of(); // Its listeners are started under the name of its proxy, which is a bean too.
+      // Its listeners are started under the name of its proxy, which is a bean too.
+      return List.of();
     }
     Class<?> type = classBehindProxies(bean);
     if (type == null || type.getName().startsWith("org.springframework.")) {
@@ -131,6 +127,7 @@ final class ListenerFactory {
     }
     ConsumerConfig.Builder builder = ConsumerConfig.builder(settings);
     executor(annotation.executor(), resolve(annotation.group())).ifPresent(builder::executor);
+    instrumentations.forEach(builder::interceptor);
     FailurePolicy.Builder policy = FailurePolicy.builder(settings);
     classifier(annotation.classifier()).ifPresent(policy::classifier);
     ConsumerConfig config = builder.failurePolicy(policy.build()).build();
@@ -151,27 +148,17 @@ final class ListenerFactory {
 
   private Subscription subscribe(
       ConsumerConfig config, Serde<Object> keys, Serde<Object> values, ListenerMethod method) {
-    AsyncRecordHandler<Object, Object> async = record -> method.invokeAsync(record, record.value());
-    RecordHandler<Object, Object> blocking = record -> method.invoke(record, record.value());
-    BatchHandler<ConsumerRecord<Object, Object>> batch =
-        records -> method.invokeBatch(records, ConsumerRecord::value);
-    for (Instrumentation each : instrumentations) {
-      Instrumentation named = each.forGroup(config.group());
-      async = named.asyncHandler(async);
-      blocking = named.handler(blocking);
-      batch = named.batchHandler(batch);
+    Subscription member;
+    if (method.isBatch()) {
+      member =
+          client.subscribeBatch(
+              config, keys, values, all -> method.invokeBatch(all, ConsumerRecord::value));
+    } else if (method.isAsync()) {
+      member = client.subscribeAsync(config, keys, values, r -> method.invokeAsync(r, r.value()));
+    } else {
+      member = client.subscribe(config, keys, values, r -> method.invoke(r, r.value()));
     }
-    Subscription member =
-        method.isBatch()
-            ? client.subscribeBatch(config, keys, values, batch)
-            : method.isAsync()
-                ? client.subscribeAsync(config, keys, values, async)
-                : client.subscribe(config, keys, values, blocking);
-    for (Instrumentation each : instrumentations) {
-      if (each instanceof ClientMetrics metrics) {
-        metrics.monitor(member);
-      }
-    }
+    metrics().forEach(metrics -> metrics.monitor(member));
     return member;
   }
 
@@ -194,6 +181,7 @@ final class ListenerFactory {
     QueueConsumerConfig.Builder builder = QueueConsumerConfig.builder(settings);
     executor(annotation.executor(), resolve(annotation.queue())).ifPresent(builder::executor);
     classifier(annotation.classifier()).ifPresent(builder::classifier);
+    instrumentations.forEach(builder::interceptor);
     QueueConsumerConfig config = builder.build();
 
     Serde<Object> keys = serdes.reader(method.keyType());
@@ -208,28 +196,26 @@ final class ListenerFactory {
 
   private QueueSubscription subscribe(
       QueueConsumerConfig config, Serde<Object> keys, Serde<Object> values, ListenerMethod method) {
-    AsyncQueueHandler<Object, Object> async = job -> method.invokeAsync(job, job.value());
-    QueueHandler<Object, Object> blocking = job -> method.invoke(job, job.value());
-    BatchHandler<QueueRecord<Object, Object>> batch =
-        jobs -> method.invokeBatch(jobs, QueueRecord::value);
-    for (Instrumentation each : instrumentations) {
-      Instrumentation named = each.forQueue(config.queue());
-      async = named.asyncQueueHandler(async);
-      blocking = named.queueHandler(blocking);
-      batch = named.queueBatchHandler(batch);
+    QueueSubscription member;
+    if (method.isBatch()) {
+      member =
+          client.subscribeQueueBatch(
+              config, keys, values, all -> method.invokeBatch(all, QueueRecord::value));
+    } else if (method.isAsync()) {
+      member =
+          client.subscribeQueueAsync(
+              config, keys, values, job -> method.invokeAsync(job, job.value()));
+    } else {
+      member = client.subscribeQueue(config, keys, values, job -> method.invoke(job, job.value()));
     }
-    QueueSubscription member =
-        method.isBatch()
-            ? client.subscribeQueueBatch(config, keys, values, batch)
-            : method.isAsync()
-                ? client.subscribeQueueAsync(config, keys, values, async)
-                : client.subscribeQueue(config, keys, values, blocking);
-    for (Instrumentation each : instrumentations) {
-      if (each instanceof ClientMetrics metrics) {
-        metrics.monitor(member);
-      }
-    }
+    metrics().forEach(metrics -> metrics.monitor(member));
     return member;
+  }
+
+  private Stream<ClientMetrics> metrics() {
+    return instrumentations.stream()
+        .filter(ClientMetrics.class::isInstance)
+        .map(ClientMetrics.class::cast);
   }
 
   private Properties settings(int workers, int batchSize, long waitMillis, ListenerMethod method) {

@@ -44,7 +44,8 @@ public record ConsumerConfig(
     Duration handlerTimeout,
     FailurePolicy failurePolicy,
     RebalanceListener rebalanceListener,
-    ErrorListener errorListener) {
+    ErrorListener errorListener,
+    List<HandlerInterceptor> interceptors) {
 
   /** The limit on topic plus group name that keeps dead-letter topic names legal. */
   private static final int MAX_COMBINED_NAME_LENGTH = 244;
@@ -87,6 +88,7 @@ public record ConsumerConfig(
     Checks.notNull("failurePolicy", failurePolicy);
     Checks.notNull("rebalanceListener", rebalanceListener);
     Checks.notNull("errorListener", errorListener);
+    interceptors = List.copyOf(Checks.notNull("interceptors", interceptors));
   }
 
   private static void checkNameLength(String topic, String group) {
@@ -214,6 +216,7 @@ public record ConsumerConfig(
     private FailurePolicy failurePolicy = FailurePolicy.builder().build();
     private RebalanceListener rebalanceListener = new RebalanceListener() {};
     private ErrorListener errorListener = error -> {};
+    private final List<HandlerInterceptor> interceptors = new ArrayList<>();
 
     private Builder(String group, List<String> topics) {
       this.group = group;
@@ -389,6 +392,15 @@ public record ConsumerConfig(
       return this;
     }
 
+    /**
+     * Adds an interceptor, such as {@code ClientMetrics}, around the handler and the interceptors
+     * that were added before. A polling consumer has no handler, and ignores it. Default: none.
+     */
+    public Builder interceptor(HandlerInterceptor interceptor) {
+      interceptors.add(Checks.notNull("interceptor", interceptor));
+      return this;
+    }
+
     /** Throws {@link IllegalArgumentException} if a setting is out of range. */
     public ConsumerConfig build() {
       return new ConsumerConfig(
@@ -412,7 +424,8 @@ public record ConsumerConfig(
           handlerTimeout,
           failurePolicy,
           rebalanceListener,
-          errorListener);
+          errorListener,
+          interceptors);
     }
   }
 }

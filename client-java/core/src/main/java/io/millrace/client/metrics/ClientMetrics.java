@@ -29,15 +29,15 @@ import java.util.function.ToDoubleFunction;
  * <pre>{@code
  * ClientMetrics metrics = new ClientMetrics(registry, "billing");
  * Producer<byte[], byte[]> producer = metrics.producer(client.producer());
- * var handler = metrics.forGroup(config.group()).handler(this::process);
- * Subscription subscription = client.subscribe(config, handler);
+ * ConsumerConfig config = ConsumerConfig.builder("billing", "orders").interceptor(metrics).build();
+ * Subscription subscription = client.subscribe(config, this::process);
  * metrics.monitor(subscription);
  * }</pre>
  *
  * <p>Names start with {@code millrace.client.}. Timers have the tags {@code topic} and {@code
  * error}, which is the exception's simple class name or {@code none}. The meters of consumers have
- * the tags {@code group} and {@code queue}, one of which is {@code none}. A handler's timer gets
- * them from {@link #forGroup} or {@link #forQueue}. Lag is reported by the brokers.
+ * the tags {@code group} and {@code queue}, one of which is {@code none}. Lag is reported by the
+ * brokers.
  */
 public final class ClientMetrics extends Instrumentation implements AutoCloseable {
 

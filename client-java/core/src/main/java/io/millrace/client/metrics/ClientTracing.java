@@ -20,7 +20,8 @@ import java.util.Map;
  * <pre>{@code
  * ClientTracing tracing = new ClientTracing(observationRegistry);
  * Producer<byte[], byte[]> producer = tracing.producer(client.producer());
- * client.subscribeQueue(config, tracing.queueHandler(this::process));
+ * QueueConsumerConfig config = QueueConsumerConfig.builder("mail").interceptor(tracing).build();
+ * client.subscribeQueue(config, this::process);
  * }</pre>
  *
  * <p>A send is the observation {@code millrace.send}, which lasts until its future completes. The

@@ -1,30 +1,26 @@
 package io.millrace.client.metrics;
 
-import io.millrace.client.consumer.AsyncRecordHandler;
-import io.millrace.client.consumer.BatchHandler;
+import static java.util.Objects.requireNonNullElse;
+
 import io.millrace.client.consumer.ConsumerRecord;
-import io.millrace.client.consumer.RecordHandler;
-import io.millrace.client.internal.handle.Handler;
-import io.millrace.client.internal.handle.HandlerCall;
+import io.millrace.client.consumer.HandlerInterceptor;
 import io.millrace.client.internal.util.Checks;
 import io.millrace.client.internal.util.Futures;
 import io.millrace.client.producer.Producer;
 import io.millrace.client.producer.ProducerRecord;
-import io.millrace.client.queue.AsyncQueueHandler;
-import io.millrace.client.queue.QueueHandler;
-import io.millrace.client.queue.QueueRecord;
 import java.util.List;
+import java.util.concurrent.Callable;
 import java.util.concurrent.CompletionStage;
 import java.util.function.Consumer;
-import java.util.function.Function;
 import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Wraps producers and handlers so that {@link ClientMetrics} or {@link ClientTracing} sees each of
- * their calls. To use both, wrap twice. Results and exceptions pass through unchanged. Thread-safe.
+ * Lets {@link ClientMetrics} or {@link ClientTracing} see each send and each call of a handler.
+ * Wrap a producer with {@link #producer}, and add this object to a subscription's configuration as
+ * an interceptor. Results and exceptions pass through unchanged. Thread-safe.
  */
-public abstract class Instrumentation {
+public abstract class Instrumentation implements HandlerInterceptor {
 
   interface Operation<S, E extends Exception> {
     S start() throws E;
@@ -45,7 +41,7 @@ public abstract class Instrumentation {
       Runnable leave = enter.get();
       try {
         try {
-          stage = Checks.notNull("the handler's stage", operation.start());
+          stage = operation.start();
         } finally {
           leave.run();
         }
@@ -56,15 +52,6 @@ public abstract class Instrumentation {
       stage.whenComplete((value, failure) -> end.accept(Futures.unwrap(failure)));
       return stage;
     }
-
-    /** Calls a blocking handler. The measurement ends when it returns or throws. */
-    <T> void duringCall(Handler.Blocking<T> handler, T input) throws Exception {
-      this.<CompletionStage<?>, Exception>during(
-          () -> {
-            handler.handle(input);
-            return HandlerCall.DONE;
-          });
-    }
   }
 
   /** The record to send, which may have gained headers, and the measurement of its send. */
@@ -73,7 +60,11 @@ public abstract class Instrumentation {
   /** The group or the queue that a handler works for. The other name is {@code none}. */
   record Owner(String group, String queue) {
     static final String NONE = "none";
-    static final Owner UNNAMED = new Owner(NONE, NONE);
+
+    static Owner of(Call call) {
+      return new Owner(
+          requireNonNullElse(call.group(), NONE), requireNonNullElse(call.queue(), NONE));
+    }
   }
 
   Instrumentation() {}
@@ -82,37 +73,10 @@ public abstract class Instrumentation {
 
   abstract Measurement beginHandler(Owner owner, List<ConsumerRecord<?, ?>> records);
 
-  private Measurement beginHandler(ConsumerRecord<?, ?> record) {
-    return beginHandler(Owner.UNNAMED, List.of(record));
-  }
-
+  /** Returns the topic of a batch, or {@code multiple} if it mixes topics. */
   static String topicOf(List<ConsumerRecord<?, ?>> records) {
     String first = records.get(0).topic();
     return records.stream().allMatch(each -> each.topic().equals(first)) ? first : "multiple";
-  }
-
-  /** Returns a view whose handlers report the name of their group. */
-  public Instrumentation forGroup(String group) {
-    return ownedBy(new Owner(Checks.notNull("group", group), Owner.NONE));
-  }
-
-  /** Returns a view whose handlers report the name of their queue. */
-  public Instrumentation forQueue(String queue) {
-    return ownedBy(new Owner(Owner.NONE, Checks.notNull("queue", queue)));
-  }
-
-  private Instrumentation ownedBy(Owner owner) {
-    return new Instrumentation() {
-      @Override
-      <K, V> Send<K, V> beginSend(ProducerRecord<K, V> record) {
-        return Instrumentation.this.beginSend(record);
-      }
-
-      @Override
-      Measurement beginHandler(Owner unnamed, List<ConsumerRecord<?, ?>> records) {
-        return Instrumentation.this.beginHandler(owner, records);
-      }
-    };
   }
 
   /** Returns a view of the producer that reports its sends. Closing it closes the producer. */
@@ -120,51 +84,10 @@ public abstract class Instrumentation {
     return new InstrumentedProducer<>(Checks.notNull("producer", producer), this);
   }
 
-  /** Returns a handler that reports each call of the given one. */
-  public <K, V> RecordHandler<K, V> handler(RecordHandler<K, V> handler) {
-    Checks.notNull("handler", handler);
-    return record -> beginHandler(record).duringCall(handler::handle, record);
-  }
-
-  /** Returns a queue handler that reports each call of the given one. */
-  public <K, V> QueueHandler<K, V> queueHandler(QueueHandler<K, V> handler) {
-    Checks.notNull("handler", handler);
-    return job -> beginHandler(job.record()).duringCall(handler::handle, job);
-  }
-
-  /**
-   * Like {@link #handler}. A batch is one call. If it mixes topics, its topic is {@code multiple}.
-   */
-  public <K, V> BatchHandler<ConsumerRecord<K, V>> batchHandler(
-      BatchHandler<ConsumerRecord<K, V>> handler) {
-    return batches(handler, record -> record);
-  }
-
-  /** Like {@link #queueHandler}. A batch is one call. */
-  public <K, V> BatchHandler<QueueRecord<K, V>> queueBatchHandler(
-      BatchHandler<QueueRecord<K, V>> handler) {
-    return batches(handler, QueueRecord::record);
-  }
-
-  private <R> BatchHandler<R> batches(
-      BatchHandler<R> handler, Function<R, ConsumerRecord<?, ?>> recordOf) {
-    Checks.notNull("handler", handler);
-    return batch ->
-        beginHandler(Owner.UNNAMED, batch.stream().map(recordOf).toList())
-            .duringCall(handler::handle, batch);
-  }
-
-  /** Like {@link #handler}. A call lasts until its stage completes. */
-  public <K, V> AsyncRecordHandler<K, V> asyncHandler(AsyncRecordHandler<K, V> handler) {
-    Checks.notNull("handler", handler);
-    return record ->
-        beginHandler(record).<CompletionStage<?>, Exception>during(() -> handler.handle(record));
-  }
-
-  /** Like {@link #queueHandler}. A call lasts until its stage completes. */
-  public <K, V> AsyncQueueHandler<K, V> asyncQueueHandler(AsyncQueueHandler<K, V> handler) {
-    Checks.notNull("handler", handler);
-    return job ->
-        beginHandler(job.record()).<CompletionStage<?>, Exception>during(() -> handler.handle(job));
+  /** Reports the call, which lasts until its stage completes. A batch is one call. */
+  @Override
+  public CompletionStage<?> intercept(Call call, Callable<CompletionStage<?>> handler)
+      throws Exception {
+    return beginHandler(Owner.of(call), call.records()).during(handler::call);
   }
 }

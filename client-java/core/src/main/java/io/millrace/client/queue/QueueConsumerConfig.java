@@ -1,11 +1,14 @@
 package io.millrace.client.queue;
 
 import io.millrace.client.consumer.FailureKind;
+import io.millrace.client.consumer.HandlerInterceptor;
 import io.millrace.client.consumer.Prefetch;
 import io.millrace.client.errors.ErrorListener;
 import io.millrace.client.internal.util.Checks;
 import io.millrace.client.internal.util.ConfigProperties;
 import java.time.Duration;
+import java.util.ArrayList;
+import java.util.List;
 import java.util.Optional;
 import java.util.OptionalInt;
 import java.util.Properties;
@@ -28,7 +31,8 @@ public record QueueConsumerConfig(
     Duration handlerTimeout,
     boolean waitForQueue,
     Function<Throwable, @Nullable FailureKind> classifier,
-    ErrorListener errorListener) {
+    ErrorListener errorListener,
+    List<HandlerInterceptor> interceptors) {
 
   public QueueConsumerConfig {
     Checks.queueName(queue);
@@ -41,6 +45,7 @@ public record QueueConsumerConfig(
     Checks.between("handlerTimeout", handlerTimeout, Duration.ZERO, Duration.ofDays(30));
     Checks.notNull("classifier", classifier);
     Checks.notNull("errorListener", errorListener);
+    interceptors = List.copyOf(Checks.notNull("interceptors", interceptors));
   }
 
   /** Returns a builder for a consumer of a queue. */
@@ -88,6 +93,7 @@ public record QueueConsumerConfig(
     private boolean waitForQueue;
     private Function<Throwable, @Nullable FailureKind> classifier = FailureKind::of;
     private ErrorListener errorListener = error -> {};
+    private final List<HandlerInterceptor> interceptors = new ArrayList<>();
 
     private Builder(String queue) {
       this.queue = queue;
@@ -192,6 +198,15 @@ public record QueueConsumerConfig(
       return this;
     }
 
+    /**
+     * Adds an interceptor, such as {@code ClientMetrics}, around the handler and the interceptors
+     * that were added before. A polling consumer has no handler, and ignores it. Default: none.
+     */
+    public Builder interceptor(HandlerInterceptor interceptor) {
+      interceptors.add(Checks.notNull("interceptor", interceptor));
+      return this;
+    }
+
     /** Throws {@link IllegalArgumentException} if a setting is out of range. */
     public QueueConsumerConfig build() {
       return new QueueConsumerConfig(
@@ -205,7 +220,8 @@ public record QueueConsumerConfig(
           handlerTimeout,
           waitForQueue,
           classifier,
-          errorListener);
+          errorListener,
+          interceptors);
     }
   }
 }

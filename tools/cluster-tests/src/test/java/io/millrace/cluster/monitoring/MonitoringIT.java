@@ -8,6 +8,7 @@ import io.millrace.broker.BrokerInternals;
 import io.millrace.broker.common.EventLog;
 import io.millrace.client.admin.QueueSpec;
 import io.millrace.client.admin.TopicChange;
+import io.millrace.client.consumer.ConsumerConfig;
 import io.millrace.client.metrics.ClientMetrics;
 import io.millrace.client.producer.ProducerRecord;
 import io.millrace.client.queue.QueueConsumerConfig;
@@ -309,8 +310,8 @@ class MonitoringIT extends MonitoringTestBase {
         var producer = metrics.producer(client.producer());
         var subscription =
             client.subscribe(
-                fromEarliest("stats", "clicks"),
-                metrics.forGroup("stats").handler(MonitoringTestBase::rejectFirst))) {
+                ConsumerConfig.builder("stats", "clicks").interceptor(metrics).build(),
+                MonitoringTestBase::rejectFirst)) {
       metrics.monitor(subscription);
       for (int bytes : new int[] {1, 1, 1, 2 << 20}) {
         producer.send(ProducerRecord.of("clicks", null, new byte[bytes]));

@@ -81,8 +81,10 @@ class PrometheusIT extends MonitoringTestBase {
     client.subscribe(fromEarliest("billing", "orders"), MonitoringTestBase::rejectFirst);
     var registry = new SimpleMeterRegistry();
     client.subscribeQueue(
-        QueueConsumerConfig.builder("workers").build(),
-        new ClientMetrics(registry, "test").queueHandler(job -> rejectFirst(job.record())));
+        QueueConsumerConfig.builder("workers")
+            .interceptor(new ClientMetrics(registry, "test"))
+            .build(),
+        job -> rejectFirst(job.record()));
     assertThat(firingAlerts()).isEmpty();
 
     List<String> queries =

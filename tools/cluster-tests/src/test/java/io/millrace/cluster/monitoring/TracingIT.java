@@ -73,18 +73,18 @@ class TracingIT extends ConsumerTestBase {
     SpanData send = sendInARequest();
 
     client.subscribeQueue(
-        QueueConsumerConfig.builder(group).build(),
-        tracing.queueHandler(
-            job -> {
-              seen.add(Span.current().getSpanContext().getSpanId());
-              if (job.deliveryCount() == 1) {
-                throw new IOException("try again");
-              }
-            }));
+        QueueConsumerConfig.builder(group).interceptor(tracing).build(),
+        job -> {
+          seen.add(Span.current().getSpanContext().getSpanId());
+          if (job.deliveryCount() == 1) {
+            throw new IOException("try again");
+          }
+        });
 
     List<SpanData> attempts = awaitSpans(SpanKind.CONSUMER, 2);
     assertThat(attempts).allSatisfy(attempt -> assertChildOf(send, attempt));
     assertThat(attempts).extracting(SpanData::getName).containsOnly("process " + topic);
+    assertThat(attempts.get(0).getAttributes().toString()).contains("subscription.name=" + group);
     assertThat(attempts).extracting(SpanData::getSpanId).isEqualTo(seen);
     assertThat(attempts)
         .extracting(attempt -> attempt.getStatus().getStatusCode() == StatusCode.ERROR)
@@ -100,16 +100,17 @@ class TracingIT extends ConsumerTestBase {
     var stage = new CompletableFuture<Void>();
 
     client.subscribeAsync(
-        config().workers(2).build(),
+        config()
+            .workers(2)
+            .interceptor(tracing)
+            .interceptor(new ClientMetrics(meters, "test"))
+            .build(),
         Serdes.bytes(),
         Serdes.bytes(),
-        new ClientMetrics(meters, "test")
-            .asyncHandler(
-                tracing.asyncHandler(
-                    record -> {
-                      seen.add(Span.current().getSpanContext().getTraceId());
-                      return record.offset() == 0 ? stage : new CompletableFuture<Void>();
-                    })));
+        record -> {
+          seen.add(Span.current().getSpanContext().getTraceId());
+          return record.offset() == 0 ? stage : new CompletableFuture<Void>();
+        });
 
     // The same thread has started both calls, so the first has returned.
     await().until(() -> seen.size() == 2);
@@ -130,10 +131,10 @@ class TracingIT extends ConsumerTestBase {
     client.producer().send(record("ben", "salt")).get();
 
     client.subscribeBatch(
-        config().batchSize(2).batchWait(Duration.ofSeconds(20)).build(),
+        config().batchSize(2).batchWait(Duration.ofSeconds(20)).interceptor(tracing).build(),
         Serdes.bytes(),
         Serdes.bytes(),
-        tracing.forGroup(group).batchHandler(batch -> {}));
+        batch -> {});
 
     SpanData batch = awaitSpans(SpanKind.CONSUMER, 1).get(0);
     assertChildOf(send, batch);

@@ -1,7 +1,10 @@
 package io.millrace.client.internal.handle;
 
+import io.millrace.client.consumer.HandlerInterceptor;
 import java.util.List;
+import java.util.Objects;
 import java.util.concurrent.CompletionStage;
+import java.util.function.Function;
 
 /**
  * Any of the application's handlers, in the one form that the workers call.
@@ -23,7 +26,9 @@ public record Handler<R>(Async<List<R>> body, boolean blocks, boolean takesBatch
   }
 
   public static <R> Handler<R> async(Async<R> handler) {
-    return new Handler<>(records -> handler.handle(records.get(0)), false, false);
+    String noStage = "the handler returned null instead of a stage";
+    return new Handler<>(
+        records -> Objects.requireNonNull(handler.handle(records.get(0)), noStage), false, false);
   }
 
   public static <R> Handler<R> blocking(Blocking<R> handler) {
@@ -32,6 +37,18 @@ public record Handler<R>(Async<List<R>> body, boolean blocks, boolean takesBatch
 
   public static <R> Handler<R> batch(Blocking<List<R>> handler) {
     return new Handler<>(completed(handler), true, true);
+  }
+
+  /** Returns this handler inside the interceptors, of which the last is the outermost. */
+  public Handler<R> intercepted(
+      List<HandlerInterceptor> interceptors, Function<List<R>, HandlerInterceptor.Call> describe) {
+    Async<List<R>> outer = body;
+    for (HandlerInterceptor interceptor : interceptors) {
+      Async<List<R>> inner = outer;
+      outer =
+          records -> interceptor.intercept(describe.apply(records), () -> inner.handle(records));
+    }
+    return new Handler<>(outer, blocks, takesBatches);
   }
 
   private static <T> Async<T> completed(Blocking<T> handler) {

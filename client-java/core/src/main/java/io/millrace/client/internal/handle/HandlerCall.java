@@ -3,7 +3,6 @@ package io.millrace.client.internal.handle;
 import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.millrace.client.internal.util.Backoff;
 import io.millrace.client.internal.util.Futures;
-import java.util.Objects;
 import java.util.concurrent.Callable;
 import java.util.concurrent.CancellationException;
 import java.util.concurrent.CompletableFuture;
@@ -99,9 +98,7 @@ public final class HandlerCall {
     }
     CompletableFuture<?> returned;
     try {
-      returned =
-          Objects.requireNonNull(handler.call(), "the handler returned null instead of a stage")
-              .toCompletableFuture();
+      returned = handler.call().toCompletableFuture();
     } catch (Throwable e) {
       leaveThread(null);
       result.complete(e); // The subscription stops if this is an Error.
