@@ -18,12 +18,10 @@ import io.millrace.broker.api.ListOffsetsHandler;
 import io.millrace.broker.api.MetadataApis;
 import io.millrace.broker.api.PeerApis;
 import io.millrace.broker.api.ProduceHandler;
-import io.millrace.broker.api.RequestLimits;
 import io.millrace.broker.api.Routes;
 import io.millrace.broker.api.Scope;
 import io.millrace.broker.cluster.MetadataService;
 import io.millrace.broker.cluster.ProducerIds;
-import io.millrace.broker.cluster.metadata.state.MetadataState;
 import io.millrace.broker.common.ByteBudget;
 import io.millrace.broker.common.ControlLoop;
 import io.millrace.broker.common.Platform;
@@ -46,8 +44,6 @@ import org.slf4j.LoggerFactory;
 
 /** Wires the request handlers and the server that calls them. */
 final class ApiLayer {
-
-  private static final RequestLimits LIMITS = RequestLimits.DEFAULT;
 
   final StatusReport status;
   final NettyServer server;
@@ -102,7 +98,6 @@ final class ApiLayer {
             cluster.registrar::isCaughtUp,
             producerIds,
             context.diskSpace,
-            LIMITS,
             context.config.get(BrokerConfig.SINGLE_REPLICA_FALLBACK));
     groupApis =
         new GroupApis(
@@ -115,8 +110,7 @@ final class ApiLayer {
             partitions.local,
             raft.network.clock(),
             context.timer,
-            context.readPool,
-            LIMITS);
+            context.readPool);
     groupAdministration =
         new GroupAdministration(cluster.coordinators, groupApis, context.events, Scope.ALL);
     var expiry =
@@ -132,10 +126,10 @@ final class ApiLayer {
 
   private void addDataRoutes() {
     PartitionLookup local = partitions.local;
-    routes.add(ApiKind.PRODUCE, new ProduceHandler(local, decompression, context.timer, LIMITS));
+    routes.add(ApiKind.PRODUCE, new ProduceHandler(local, decompression, context.timer));
     routes.add(ApiKind.FETCH, new FetchHandler(partitions.fetches, local));
-    routes.add(ApiKind.LIST_OFFSETS, new ListOffsetsHandler(local, context.readPool, LIMITS));
-    routes.add(ApiKind.DELETE_RECORDS, new DeleteRecordsHandler(local, context.timer, LIMITS));
+    routes.add(ApiKind.LIST_OFFSETS, new ListOffsetsHandler(local, context.readPool));
+    routes.add(ApiKind.DELETE_RECORDS, new DeleteRecordsHandler(local, context.timer));
   }
 
   private void addClusterRoutes() {
@@ -145,7 +139,6 @@ final class ApiLayer {
             context.self,
             context.config.get(BrokerConfig.CLUSTER_INSTANCE),
             context.config.get(BrokerConfig.MAX_FRAME_BYTES),
-            MetadataState.MAX_FEATURE_LEVEL,
             Broker.VERSION,
             context.credentials,
             raft::authorizePeer,

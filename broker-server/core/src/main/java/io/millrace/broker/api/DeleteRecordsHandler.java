@@ -8,13 +8,13 @@ import io.millrace.protocol.message.DeleteRecordsResult;
 import io.netty.util.Timer;
 
 /** Handles DELETE_RECORDS, which advances the log start offset of partitions. Idempotent. */
-public record DeleteRecordsHandler(PartitionLookup partitions, Timer timer, RequestLimits limits)
+public record DeleteRecordsHandler(PartitionLookup partitions, Timer timer)
     implements RequestHandler {
 
   @Override
   public void handle(RequestContext request, Responder responder) {
     DeleteRecordsRequest header = request.header(DeleteRecordsRequest.parser());
-    limits.checkPartitions(header.getPartitionsCount());
+    RequestLimits.checkPartitions(header.getPartitionsCount());
     var writes = new PartitionWrites<DeleteRecordsResult>(partitions, timer, header.getContext());
     for (DeleteRecordsPartition item : header.getPartitionsList()) {
       writes.start(

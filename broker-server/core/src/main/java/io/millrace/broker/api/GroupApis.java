@@ -83,8 +83,7 @@ public record GroupApis(
     PartitionLookup partitions,
     ClusterClock clock,
     Timer timer,
-    Executor readers,
-    RequestLimits limits) {
+    Executor readers) {
 
   /** Keeps a page at a few megabytes, even if every group has the maximum number of ranges. */
   private static final int GROUPS_PER_PAGE = 200;
@@ -484,7 +483,7 @@ public record GroupApis(
   }
 
   private void check(String group, int partitionCount) {
-    limits.checkPartitions(partitionCount);
+    RequestLimits.checkPartitions(partitionCount);
     checkName(group);
   }
 

@@ -3,6 +3,7 @@ package io.millrace.broker.api;
 import static java.util.Objects.requireNonNull;
 
 import com.google.protobuf.ByteString;
+import io.millrace.broker.cluster.metadata.state.MetadataState;
 import io.millrace.broker.common.Failure;
 import io.millrace.broker.common.RejectedException;
 import io.millrace.broker.common.Status;
@@ -23,6 +24,7 @@ import io.millrace.protocol.message.PeerHelloResponse;
 import io.millrace.protocol.message.PeerProofRequest;
 import io.millrace.protocol.message.PeerProofResponse;
 import java.util.Set;
+import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -31,23 +33,18 @@ import org.jspecify.annotations.Nullable;
  *
  * <p>Brokers authenticate each other by challenge and response with the cluster secret. The
  * initiator sends its proof first, so an attacker receives nothing derived from the secret.
+ *
+ * @param authorizer decides whether a broker that knows the secret may connect, and throws {@link
+ *     RejectedException} to deny it. It must not block.
  */
 public record HandshakeApis(
     LocalBroker self,
     String instance,
     int maxFrameBytes,
-    int featureLevel,
     String version,
     PeerCredentials credentials,
-    PeerAuthorizer authorizer,
+    Consumer<PeerHelloRequest> authorizer,
     DeduplicatingErrorLog errors) {
-
-  /** Decides whether a broker that knows the secret may connect. Must not block. */
-  @FunctionalInterface
-  public interface PeerAuthorizer {
-    /** Throws {@link RejectedException} to deny the connection. */
-    void authorize(PeerHelloRequest hello);
-  }
 
   public void register(Routes routes) {
     routes.add(ApiKind.HELLO, this::hello);
@@ -89,7 +86,7 @@ public record HandshakeApis(
             .setMinVersion(FrameFormat.VERSION)
             .setMaxVersion(FrameFormat.VERSION)
             .setMaxFrameBytes(maxFrameBytes)
-            .setFeatureLevel(featureLevel)
+            .setFeatureLevel(MetadataState.MAX_FEATURE_LEVEL)
             .setBrokerVersion(version)
             .setLoginRequired(loginRequired)
             .build());
@@ -150,7 +147,7 @@ public record HandshakeApis(
             "Broker %d has the wrong cluster secret. Use the same cluster.secret.file everywhere",
             peer);
       }
-      authorizer.authorize(challenge.hello());
+      authorizer.accept(challenge.hello());
     } catch (RejectedException e) {
       // An unauthenticated id must not be part of the key, or an attacker could use up all keys.
       String key = e.code() == ErrorCode.UNAUTHENTICATED ? "PEER_PROOF" : e.code() + " " + peer;

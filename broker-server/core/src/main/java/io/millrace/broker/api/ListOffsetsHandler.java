@@ -18,13 +18,13 @@ import java.util.concurrent.Executor;
  * lookups start on the event loop. Those that need a confirmed leader wait for their heartbeat
  * rounds in parallel, without holding a thread.
  */
-public record ListOffsetsHandler(PartitionLookup partitions, Executor readers, RequestLimits limits)
+public record ListOffsetsHandler(PartitionLookup partitions, Executor readers)
     implements RequestHandler {
 
   @Override
   public void handle(RequestContext request, Responder responder) {
     ListOffsetsRequest header = request.header(ListOffsetsRequest.parser());
-    limits.checkPartitions(header.getPartitionsCount());
+    RequestLimits.checkPartitions(header.getPartitionsCount());
     boolean readsFiles =
         header.getPartitionsList().stream()
             .anyMatch(partition -> partition.getKind() == OffsetKind.OFFSET_TIMESTAMP);

@@ -33,7 +33,6 @@ public record MetadataApis(
     BooleanSupplier caughtUp,
     ProducerIds producerIds,
     DiskSpace diskSpace,
-    RequestLimits limits,
     boolean singleReplicaFallback) {
 
   private static final long NEW_PRODUCER_ID = -1;
@@ -48,7 +47,7 @@ public record MetadataApis(
 
   private void describe(RequestContext request, Responder responder) {
     MetadataRequest header = request.header(MetadataRequest.parser());
-    limits.checkTopics(header.getTopicsCount());
+    RequestLimits.checkTopics(header.getTopicsCount());
     if (!header.getBrokersOnly() && !caughtUp.getAsBoolean()) {
       // Stale metadata would report topics that were created during the downtime as unknown.
       responder.fail(ErrorCode.NOT_READY, "The broker has not reached the metadata leader yet");

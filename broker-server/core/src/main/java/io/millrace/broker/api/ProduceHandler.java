@@ -40,7 +40,7 @@ import java.util.function.Consumer;
  * All other errors affect a single batch.
  */
 public record ProduceHandler(
-    PartitionLookup partitions, DecompressionQueue decompression, Timer timer, RequestLimits limits)
+    PartitionLookup partitions, DecompressionQueue decompression, Timer timer)
     implements RequestHandler {
 
   /** How long a throttled producer should wait before it retries. */
@@ -75,7 +75,7 @@ public record ProduceHandler(
     if (header.getBatchesCount() == 0) {
       throw RequestLimits.malformed("a produce request without a batch");
     }
-    limits.checkPartitions(header.getBatchesCount());
+    RequestLimits.checkPartitions(header.getBatchesCount());
     long sum = 0;
     for (ProduceBatch batch : header.getBatchesList()) {
       RequestLimits.notNegative("size of a batch", batch.getSize());

@@ -6,22 +6,22 @@ import java.util.List;
 import java.util.function.Function;
 import org.jspecify.annotations.Nullable;
 
-/**
- * Limits on the counts in one request, so that a small frame cannot cause unbounded work.
- *
- * @param maxPartitions the maximum number of partitions or batches
- * @param maxTopics the maximum number of topic names
- */
-public record RequestLimits(int maxPartitions, int maxTopics) {
+/** Limits on the counts in one request, so that a small frame cannot cause unbounded work. */
+public final class RequestLimits {
 
-  public static final RequestLimits DEFAULT = new RequestLimits(2_000, 1_000);
+  /** Also limits the batches of a produce request. */
+  private static final int MAX_PARTITIONS = 2_000;
 
-  void checkPartitions(int count) {
-    check("partitions", count, maxPartitions);
+  private static final int MAX_TOPICS = 1_000;
+
+  private RequestLimits() {}
+
+  static void checkPartitions(int count) {
+    check("partitions", count, MAX_PARTITIONS);
   }
 
-  void checkTopics(int count) {
-    check("topics", count, maxTopics);
+  static void checkTopics(int count) {
+    check("topics", count, MAX_TOPICS);
   }
 
   private static void check(String items, int count, int limit) {

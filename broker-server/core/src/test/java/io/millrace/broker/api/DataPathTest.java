@@ -137,7 +137,6 @@ class DataPathTest {
     fetches = new FetchCoordinator(scheduler, readers, fetchBudget, 100, metrics);
     DeduplicatingErrorLog errors =
         new DeduplicatingErrorLog(LoggerFactory.getLogger(DataPathTest.class));
-    RequestLimits limits = new RequestLimits(10, 10);
     NetworkConfig config = NetworkConfig.from(TestConfigs.defaults());
     server =
         new NettyServer(
@@ -146,13 +145,10 @@ class DataPathTest {
                 .add(
                     ApiKind.PRODUCE,
                     new ProduceHandler(
-                        lookup,
-                        new DecompressionQueue(readers, new ByteBudget(1 << 20)),
-                        timer,
-                        limits))
+                        lookup, new DecompressionQueue(readers, new ByteBudget(1 << 20)), timer))
                 .add(ApiKind.FETCH, new FetchHandler(fetches, lookup))
-                .add(ApiKind.LIST_OFFSETS, new ListOffsetsHandler(lookup, readers, limits))
-                .add(ApiKind.DELETE_RECORDS, new DeleteRecordsHandler(lookup, timer, limits)),
+                .add(ApiKind.LIST_OFFSETS, new ListOffsetsHandler(lookup, readers))
+                .add(ApiKind.DELETE_RECORDS, new DeleteRecordsHandler(lookup, timer)),
             new NetworkMetrics(meters),
             TestExecutors.of(1),
             new NetworkFaults(),
@@ -396,7 +392,7 @@ class DataPathTest {
   void rejectsMalformedProduceRequests() throws Exception {
     ByteBuffer good = batch("good");
     ProduceRequest.Builder many = ProduceRequest.newBuilder();
-    for (int i = 0; i < 11; i++) {
+    for (int i = 0; i < 2001; i++) {
       many.addBatches(meta(good).setSize(0));
     }
     List<ProduceRequest> requests =
@@ -415,7 +411,7 @@ class DataPathTest {
         .containsExactly(
             "a produce request without a batch",
             "size of a batch is -5, it must not be negative",
-            "Request has 11 partitions, the limit is 10. Split the request");
+            "Request has 2001 partitions, the limit is 2000. Split the request");
     assertThat(log.lastIndex()).isZero();
   }
 

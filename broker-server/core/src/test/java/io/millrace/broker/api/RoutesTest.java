@@ -79,13 +79,7 @@ class RoutesTest {
 
   @BeforeEach
   void registerMetadataApis() {
-    new MetadataApis(
-            metadata,
-            () -> true,
-            new ProducerIds(1, metadata),
-            DISK_SPACE,
-            new RequestLimits(1, 2),
-            false)
+    new MetadataApis(metadata, () -> true, new ProducerIds(1, metadata), DISK_SPACE, false)
         .register(routes);
   }
 
@@ -120,12 +114,12 @@ class RoutesTest {
   void tooManyTopicsAreMalformed() {
     ApiKind kind = ApiKind.METADATA;
     MetadataRequest request =
-        MetadataRequest.newBuilder().addAllTopics(Collections.nCopies(3, "t")).build();
+        MetadataRequest.newBuilder().addAllTopics(Collections.nCopies(1001, "t")).build();
     assertThatThrownBy(() -> handle(kind, request))
         .isInstanceOfSatisfying(
             RejectedException.class,
             rejected -> assertThat(rejected.code()).isEqualTo(ErrorCode.MALFORMED_REQUEST))
-        .hasMessageEndingWith("Request has 3 topics, the limit is 2. Split the request");
+        .hasMessageEndingWith("Request has 1001 topics, the limit is 1000. Split the request");
   }
 
   @Test

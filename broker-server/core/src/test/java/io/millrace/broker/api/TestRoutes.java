@@ -2,6 +2,8 @@ package io.millrace.broker.api;
 
 import io.millrace.broker.credentials.PeerCredentials;
 import io.millrace.broker.datadir.LocalBroker;
+import io.millrace.protocol.message.PeerHelloRequest;
+import java.util.function.Consumer;
 import org.slf4j.LoggerFactory;
 
 /** Route tables for tests that run a server without a broker. */
@@ -14,10 +16,10 @@ public final class TestRoutes {
       LocalBroker self,
       int maxFrameBytes,
       PeerCredentials credentials,
-      HandshakeApis.PeerAuthorizer authorizer) {
+      Consumer<PeerHelloRequest> authorizer) {
     Routes routes = new Routes();
     var errors = new DeduplicatingErrorLog(LoggerFactory.getLogger(TestRoutes.class));
-    new HandshakeApis(self, "original", maxFrameBytes, 1, "test", credentials, authorizer, errors)
+    new HandshakeApis(self, "original", maxFrameBytes, "test", credentials, authorizer, errors)
         .register(routes);
     return routes;
   }
