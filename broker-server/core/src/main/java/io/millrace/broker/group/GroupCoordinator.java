@@ -54,7 +54,7 @@ public final class GroupCoordinator {
     List<Effect> effects = new ArrayList<>();
     revision = term << REVISION_BITS;
     endAll(ErrorCode.NOT_READY, "The coordinator is starting a new term", effects);
-    refresh(metadata, nowMillis, effects);
+    effects.addAll(changed(metadata, nowMillis));
     return effects;
   }
 
@@ -75,13 +75,8 @@ public final class GroupCoordinator {
   /** Handles a metadata change. Every other event starts with this, and adds its own effects. */
   public List<Effect> changed(View metadata, long nowMillis) {
     List<Effect> effects = new ArrayList<>();
-    refresh(metadata, nowMillis, effects);
-    return effects;
-  }
-
-  private void refresh(View metadata, long nowMillis, List<Effect> effects) {
     if (metadata == view) {
-      return;
+      return effects;
     }
     view = metadata;
     for (String name : metadata.groups().keySet()) {
@@ -91,6 +86,7 @@ public final class GroupCoordinator {
       group.sync(metadata.groups().get(group.name()), metadata.topics(), nowMillis, effects);
       changed(group);
     }
+    return effects;
   }
 
   private ConsumerGroup newSession(String name) {
@@ -161,9 +157,8 @@ public final class GroupCoordinator {
     return effects;
   }
 
-  /** Returns all committed groups, sorted by name. */
-  public List<GroupListing> list(View metadata, long nowMillis, List<Effect> effects) {
-    refresh(metadata, nowMillis, effects);
+  /** Returns the committed groups as of the last event, sorted by name. */
+  public List<GroupListing> list(long nowMillis) {
     List<GroupListing> all = new ArrayList<>();
     for (ConsumerGroup group : sessions.values()) {
       if (group.entry() != null) {

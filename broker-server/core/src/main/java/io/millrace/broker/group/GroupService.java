@@ -258,10 +258,8 @@ public final class GroupService implements CoordinatorRuntime.Coordinator {
     submit(
         rejected -> callback.accept(null),
         (now, at) -> {
-          List<Effect> effects = new ArrayList<>();
-          List<GroupListing> all = coordinator.list(now, at, effects);
-          perform(effects);
-          callback.accept(all.stream().map(this::withExternalMembers).toList());
+          perform(coordinator.changed(now, at));
+          callback.accept(coordinator.list(at).stream().map(this::withExternalMembers).toList());
           return List.of();
         });
   }

@@ -70,12 +70,10 @@ record Rebalance(long minEpoch, Set<String> removed, ConsumerGroupEntry next) {
       }
       members.put(heartbeat.member(), heartbeat.toMember(new TreeMap<>(), new TreeMap<>()));
     }
-    return new Rebalance(
-        minEpoch,
-        removed,
-        TargetAssignment.of(
-            new TargetAssignment.Input(
-                group, entry, members.values(), successors, ownedPartitions, rejected, topics)));
+    TargetAssignment target =
+        new TargetAssignment(
+            group, entry, members.values(), successors, ownedPartitions, rejected, topics);
+    return new Rebalance(minEpoch, removed, target.compute());
   }
 
   static long nextEpoch(@Nullable ConsumerGroupEntry entry) {

@@ -25,81 +25,74 @@ import org.jspecify.annotations.Nullable;
  *
  * <p>A partition that stays with its member keeps its claim epoch, so processing continues without
  * a new claim. Other partitions get the new group epoch, written as 0 until the entry is applied.
+ *
+ * @param current the committed state, or null for a new group
+ * @param members the new membership
+ * @param successors maps the old member id of a restarted static member to its new one
+ * @param ownedPartitions the possibly owned partitions and claim epochs, by member
+ * @param rejected the fence epochs of rejected claims, by member
  */
-final class TargetAssignment {
+record TargetAssignment(
+    String name,
+    @Nullable ConsumerGroupEntry current,
+    Collection<MemberEntry> members,
+    Map<String, String> successors,
+    Map<String, Map<PartitionKey, Long>> ownedPartitions,
+    Map<String, Map<PartitionKey, Long>> rejected,
+    ClusterTopics topics) {
 
   private static final long EPOCH_OF_THE_ENTRY = 0;
 
-  /**
-   * The input of the computation.
-   *
-   * @param current the committed state, or null for a new group
-   * @param members the new membership
-   * @param successors maps the old member id of a restarted static member to its new one
-   * @param ownedPartitions the possibly owned partitions and claim epochs, by member
-   * @param rejected the fence epochs of rejected claims, by member
-   */
-  record Input(
-      String name,
-      @Nullable ConsumerGroupEntry current,
-      Collection<MemberEntry> members,
-      Map<String, String> successors,
-      Map<String, Map<PartitionKey, Long>> ownedPartitions,
-      Map<String, Map<PartitionKey, Long>> rejected,
-      ClusterTopics topics) {}
-
-  private TargetAssignment() {}
-
-  static ConsumerGroupEntry of(Input input) {
-    Assignor assignor = assignor(input);
+  /** Returns the next state of the group. */
+  ConsumerGroupEntry compute() {
+    Assignor assignor = assignor();
     Map<PartitionKey, String> owners = new HashMap<>();
-    if (input.current != null) {
-      for (MemberEntry member : input.current.members().values()) {
-        String owner = input.successors.getOrDefault(member.id(), member.id());
+    if (current != null) {
+      for (MemberEntry member : current.members().values()) {
+        String owner = successors.getOrDefault(member.id(), member.id());
         member.target().keySet().forEach(partition -> owners.put(partition, owner));
       }
     }
     Map<String, NavigableSet<PartitionKey>> assignment =
-        assignor.assign(new Assignor.Input(input.members, input.topics, owners));
-    NavigableMap<String, MemberEntry> members = new TreeMap<>();
-    for (MemberEntry member : input.members) {
+        assignor.assign(new Assignor.Input(members, topics, owners));
+    NavigableMap<String, MemberEntry> nextMembers = new TreeMap<>();
+    for (MemberEntry member : members) {
       NavigableMap<PartitionKey, Long> target = new TreeMap<>();
       for (PartitionKey partition : requireNonNull(assignment.get(member.id()))) {
-        target.put(partition, epoch(input, member.id(), partition));
+        target.put(partition, epoch(member.id(), partition));
       }
       NavigableMap<PartitionKey, Long> releasing =
-          new TreeMap<>(input.ownedPartitions.getOrDefault(member.id(), Map.of()));
+          new TreeMap<>(ownedPartitions.getOrDefault(member.id(), Map.of()));
       releasing.keySet().removeAll(target.keySet());
-      members.put(member.id(), member.with(target, releasing));
+      nextMembers.put(member.id(), member.with(target, releasing));
     }
     return new ConsumerGroupEntry(
-        input.name,
+        name,
         EPOCH_OF_THE_ENTRY,
         assignor.wireName(),
-        members,
-        topics(input),
-        subscriptions(input),
+        nextMembers,
+        subscribedTopics(),
+        subscriptions(),
         null,
         Quota.ANONYMOUS,
         0,
-        input.current == null ? UsedPartitions.NONE : input.current.used());
+        current == null ? UsedPartitions.NONE : current.used());
   }
 
-  private static long epoch(Input input, String member, PartitionKey partition) {
-    MemberEntry before = input.current == null ? null : input.current.members().get(member);
+  private long epoch(String member, PartitionKey partition) {
+    MemberEntry before = current == null ? null : current.members().get(member);
     Long given = before == null ? null : before.target().get(partition);
     if (given == null) {
       return EPOCH_OF_THE_ENTRY;
     }
-    Long fence = input.rejected.getOrDefault(member, Map.of()).get(partition);
+    Long fence = rejected.getOrDefault(member, Map.of()).get(partition);
     return fence != null && fence >= given ? EPOCH_OF_THE_ENTRY : given;
   }
 
   /** Returns the assignor that most members prefer. Sticky wins a tie. */
-  private static Assignor assignor(Input input) {
+  private Assignor assignor() {
     Map<Assignor, Integer> votes = new EnumMap<>(Assignor.class);
-    input.members.forEach(
-        member -> votes.merge(Assignor.named(member.assignor()), 1, Integer::sum));
+    members.forEach(member -> votes.merge(Assignor.named(member.assignor()), 1, Integer::sum));
     Assignor best = Assignor.STICKY;
     for (Map.Entry<Assignor, Integer> vote : votes.entrySet()) {
       if (vote.getValue() > votes.getOrDefault(best, 0)) {
@@ -113,26 +106,26 @@ final class TargetAssignment {
    * Returns the partition count of each topic at subscription time. A topic that was created later
    * has the count 0, so all of its partitions are consumed from the beginning.
    */
-  private static NavigableMap<UUID, Integer> topics(Input input) {
-    NavigableMap<UUID, Integer> topics = new TreeMap<>();
-    for (ClusterTopics.Topic topic : input.topics.all()) {
-      Integer known = input.current == null ? null : input.current.topics().get(topic.id());
+  private NavigableMap<UUID, Integer> subscribedTopics() {
+    NavigableMap<UUID, Integer> counts = new TreeMap<>();
+    for (ClusterTopics.Topic topic : topics.all()) {
+      Integer known = current == null ? null : current.topics().get(topic.id());
       if (known != null) {
-        topics.put(topic.id(), known);
-      } else if (input.current != null && input.current.covers(topic.name())) {
-        topics.put(topic.id(), 0);
-      } else if (input.members.stream().anyMatch(m -> m.subscription().covers(topic.name()))) {
-        topics.put(topic.id(), topic.partitions());
+        counts.put(topic.id(), known);
+      } else if (current != null && current.covers(topic.name())) {
+        counts.put(topic.id(), 0);
+      } else if (members.stream().anyMatch(m -> m.subscription().covers(topic.name()))) {
+        counts.put(topic.id(), topic.partitions());
       }
     }
-    return topics;
+    return counts;
   }
 
-  private static List<Subscription> subscriptions(Input input) {
-    if (input.members.isEmpty()) {
-      return input.current == null ? List.of() : input.current.subscriptions();
+  private List<Subscription> subscriptions() {
+    if (members.isEmpty()) {
+      return current == null ? List.of() : current.subscriptions();
     }
-    return input.members.stream()
+    return members.stream()
         .sorted(Comparator.comparing(MemberEntry::id))
         .map(MemberEntry::subscription)
         .distinct()

@@ -687,8 +687,8 @@ class GroupCoordinatorTest {
     assertThat(first.getNotesList()).containsExactly(note);
     assertThat(first.getHeldCount()).isEqualTo(4);
     assertThat(reported.getMembers(1).getPendingCount()).isEqualTo(2);
-    List<Effect> out = new ArrayList<>();
-    assertThat(coordinator.list(view, now, out).get(0).getMembers()).isEqualTo(2);
+    coordinator.changed(view, now);
+    assertThat(coordinator.list(now).get(0).getMembers()).isEqualTo(2);
   }
 
   @Test
