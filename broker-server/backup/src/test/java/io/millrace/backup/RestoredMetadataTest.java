@@ -103,7 +103,7 @@ class RestoredMetadataTest {
     createTopic(2);
     var saved = backup.addTopicsBuilder().setName("t").setId(Uuids.toBytes(new UUID(1, 1)));
     saved
-        .setOverrides(cluster.existingTopic("t").overrides())
+        .setOverrides(cluster.requireTopic("t").overrides())
         .addPartitionsBuilder()
         .addReplicasBuilder()
         .setBroker(1)

@@ -239,8 +239,8 @@ class BackupHistoriesIT {
     backups.backUp(original);
     backups.restore(replacement);
 
-    TopicEntry expected = original.broker(1).metadata().state().existingTopic(topic);
-    assertThat(replacement.broker(1).metadata().state().existingTopic(topic))
+    TopicEntry expected = original.broker(1).metadata().state().requireTopic(topic);
+    assertThat(replacement.broker(1).metadata().state().requireTopic(topic))
         .returns(expected.overrides(), TopicEntry::overrides)
         .returns(expected.previousCounts(), TopicEntry::previousCounts);
     assertThat(target.admin().committedOffsets(topic, partitions()).join())

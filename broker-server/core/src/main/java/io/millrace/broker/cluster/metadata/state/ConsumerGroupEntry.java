@@ -5,7 +5,6 @@ import io.millrace.broker.cluster.metadata.message.ClassicMemberImage;
 import io.millrace.broker.cluster.metadata.message.GroupStateImage;
 import io.millrace.broker.cluster.metadata.message.GroupTopicImage;
 import io.millrace.broker.cluster.metadata.message.MemberImage;
-import io.millrace.broker.cluster.metadata.message.SubscriptionImage;
 import io.millrace.broker.cluster.metadata.message.UpdateGroup;
 import io.millrace.broker.cluster.metadata.message.UsedPartitionsImage;
 import io.millrace.broker.common.Uuids;
@@ -112,30 +111,20 @@ public record ConsumerGroupEntry(
       return null;
     }
     long epoch = Math.max(index, command.getMinEpoch());
-    GroupStateImage image =
-        GroupStateImage.newBuilder()
-            .setGroup(command.getGroup())
-            .setEpoch(epoch)
-            .setAssignor(command.getAssignor())
-            .addAllMembers(command.getMembersList())
-            .addAllTopics(command.getTopicsList())
-            .addAllSubscriptions(command.getSubscriptionsList())
-            .build();
-    ConsumerGroupEntry entry = of(image);
     NavigableMap<String, MemberEntry> members = new TreeMap<>();
-    entry.members.forEach(
-        (id, member) -> {
-          NavigableMap<PartitionKey, Long> target = new TreeMap<>(member.target());
-          target.replaceAll((partition, given) -> given == 0 ? epoch : given);
-          members.put(id, member.with(target, member.releasing()));
-        });
+    for (MemberImage image : command.getMembersList()) {
+      MemberEntry member = MemberEntry.of(image);
+      NavigableMap<PartitionKey, Long> target = new TreeMap<>(member.target());
+      target.replaceAll((partition, given) -> given == 0 ? epoch : given);
+      members.put(member.id(), member.with(target, member.releasing()));
+    }
     return new ConsumerGroupEntry(
-        entry.name,
+        command.getGroup(),
         epoch,
-        entry.assignor,
+        command.getAssignor(),
         members,
-        entry.topics,
-        entry.subscriptions,
+        topicsOf(command.getGroup(), command.getTopicsList()),
+        command.getSubscriptionsList().stream().map(Subscription::of).toList(),
         command.hasClassic() ? command.getClassic() : null,
         command.getOwner(),
         command.getTimeMillis(),
@@ -212,26 +201,28 @@ public record ConsumerGroupEntry(
     for (MemberImage member : image.getMembersList()) {
       members.put(member.getMember(), MemberEntry.of(member));
     }
-    NavigableMap<UUID, Integer> topics = new TreeMap<>();
-    for (GroupTopicImage topic : image.getTopicsList()) {
-      UUID id = Uuids.orNull(topic.getTopicId());
-      if (id == null) {
-        throw new IllegalArgumentException(
-            "Group " + image.getGroup() + " has an invalid topic id");
-      }
-      topics.put(id, topic.getPartitions());
-    }
-    List<SubscriptionImage> subscriptions = image.getSubscriptionsList();
     return new ConsumerGroupEntry(
         image.getGroup(),
         image.getEpoch(),
         image.getAssignor(),
         members,
-        topics,
-        subscriptions.stream().map(Subscription::of).toList(),
+        topicsOf(image.getGroup(), image.getTopicsList()),
+        image.getSubscriptionsList().stream().map(Subscription::of).toList(),
         image.hasClassic() ? image.getClassic() : null,
         image.getOwner(),
         image.getTimeMillis(),
         image.hasUsed() ? UsedPartitions.of(image.getUsed()) : usedIn(image.getClassic()));
+  }
+
+  private static NavigableMap<UUID, Integer> topicsOf(String group, List<GroupTopicImage> images) {
+    NavigableMap<UUID, Integer> topics = new TreeMap<>();
+    for (GroupTopicImage topic : images) {
+      UUID id = Uuids.orNull(topic.getTopicId());
+      if (id == null) {
+        throw new IllegalArgumentException("Group " + group + " has an invalid topic id");
+      }
+      topics.put(id, topic.getPartitions());
+    }
+    return topics;
   }
 }

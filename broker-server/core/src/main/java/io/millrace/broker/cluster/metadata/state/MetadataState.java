@@ -207,11 +207,6 @@ public record MetadataState(
   }
 
   /** Returns a topic that the caller knows to exist. */
-  public TopicEntry existingTopic(String name) {
-    return requireNonNull(topic(name));
-  }
-
-  /** Returns a topic that the caller knows to exist. */
   public TopicEntry existingTopic(UUID id) {
     return requireNonNull(topic(id));
   }

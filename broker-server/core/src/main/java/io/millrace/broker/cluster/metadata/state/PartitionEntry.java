@@ -131,19 +131,13 @@ public record PartitionEntry(
   }
 
   public PartitionEntry withReplicas(List<ReplicaEntry> newReplicas) {
-    return new PartitionEntry(
-        newReplicas,
-        initialVoters,
-        lastGeneration,
-        changeTerm,
-        previousBrokers,
-        removed,
-        soleSurvivor);
+    return withReplicas(newReplicas, lastGeneration);
   }
 
-  public PartitionEntry withLastGeneration(int newLastGeneration) {
+  /** Like {@link #withReplicas(List)}, for a list that may have replicas of new generations. */
+  public PartitionEntry withReplicas(List<ReplicaEntry> newReplicas, int newLastGeneration) {
     return new PartitionEntry(
-        replicas,
+        newReplicas,
         initialVoters,
         newLastGeneration,
         changeTerm,

@@ -116,16 +116,7 @@ public record TopicEntry(
   TopicEntry with(int number, PartitionEntry changed) {
     List<PartitionEntry> copy = new ArrayList<>(partitions);
     copy.set(number, changed);
-    return new TopicEntry(
-        name,
-        id,
-        overrides,
-        settings,
-        copy,
-        createdIndex,
-        previousCounts,
-        liftedSeal,
-        restoredMillis);
+    return withPartitions(copy, previousCounts);
   }
 
   public TopicEntry published(long seal) {
@@ -146,6 +137,10 @@ public record TopicEntry(
     all.addAll(added);
     List<Integer> counts = new ArrayList<>(previousCounts);
     counts.add(partitions.size());
+    return withPartitions(all, counts);
+  }
+
+  private TopicEntry withPartitions(List<PartitionEntry> all, List<Integer> counts) {
     return new TopicEntry(
         name, id, overrides, settings, all, createdIndex, counts, liftedSeal, restoredMillis);
   }

@@ -135,8 +135,7 @@ final class BrokerTransitions {
     }
     replicas.addAll(leaving);
     return raftGroup
-        .withReplicas(replicas)
-        .withLastGeneration(lastGeneration)
+        .withReplicas(replicas, lastGeneration)
         .withoutRemoved(r -> r.isOn(lost.id(), lost.incarnation()));
   }
 
@@ -173,7 +172,7 @@ final class BrokerTransitions {
     int generation = raftGroup.lastGeneration() + 1;
     replicas.add(0, new ReplicaEntry(broker.id(), broker.incarnation(), generation, false, role));
     replicas.sort(BY_ROLE);
-    return raftGroup.withReplicas(replicas).withLastGeneration(generation);
+    return raftGroup.withReplicas(replicas, generation);
   }
 
   static void setDraining(MetadataState state, Draft draft, SetDraining command) {

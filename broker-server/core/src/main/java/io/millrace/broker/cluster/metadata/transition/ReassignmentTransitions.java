@@ -118,7 +118,7 @@ final class ReassignmentTransitions {
       boolean learner = id.isMetadata() && !other.isLeaving();
       replicas.add(other.withRole(learner ? Role.LEARNER : Role.LEAVING));
     }
-    PartitionEntry changed = raftGroup.withReplicas(replicas).withLastGeneration(lastGeneration);
+    PartitionEntry changed = raftGroup.withReplicas(replicas, lastGeneration);
     if (id.isMetadata() || raftGroup.isReassigning()) {
       return changed;
     }
@@ -234,9 +234,6 @@ final class ReassignmentTransitions {
           new ReplicaEntry(broker.id(), broker.incarnation(), ++lastGeneration, false, role));
     }
     replicas.sort(BrokerTransitions.BY_ROLE);
-    return raftGroup
-        .withReplicas(replicas)
-        .withLastGeneration(lastGeneration)
-        .withPreviousBrokers(List.of());
+    return raftGroup.withReplicas(replicas, lastGeneration).withPreviousBrokers(List.of());
   }
 }

@@ -60,7 +60,7 @@ final class ReplicaTransitions {
         replicas.indexOf(lost),
         new ReplicaEntry(lost.broker(), lost.incarnation(), generation, false, lost.role()));
     replicas.add(lost.asLost());
-    return partition.withReplicas(replicas).withLastGeneration(generation);
+    return partition.withReplicas(replicas, generation);
   }
 
   static void removed(MetadataState state, Draft draft, ReplicaReport report) {
