@@ -2,17 +2,16 @@ package io.millrace.broker;
 
 import io.millrace.broker.cluster.MetadataService;
 import io.millrace.broker.cluster.controller.LeaderBalancePlanner;
-import io.millrace.broker.cluster.metadata.state.BrokerEntry;
-import io.millrace.broker.cluster.metadata.state.ClientAddresses;
+import io.millrace.broker.cluster.message.RegisterBroker;
 import io.millrace.broker.cluster.metadata.state.MetadataState;
 import io.millrace.broker.common.FatalErrorHandler;
 import io.millrace.broker.common.Platform;
 import io.millrace.broker.common.Status;
+import io.millrace.broker.common.Uuids;
 import io.millrace.broker.config.BrokerConfig;
 import io.millrace.broker.config.ConfigKey;
 import io.millrace.broker.config.HostPort;
 import io.millrace.broker.credentials.PeerCredentials;
-import io.millrace.broker.credentials.PeerSecurity;
 import io.millrace.broker.datadir.DataDirectory;
 import io.millrace.broker.datadir.DataDirectoryException;
 import io.millrace.broker.datadir.LocalBroker;
@@ -28,6 +27,7 @@ import java.net.InetSocketAddress;
 import java.util.Collection;
 import java.util.List;
 import java.util.Map;
+import java.util.Objects;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.TimeUnit;
@@ -84,7 +84,7 @@ public final class Broker implements AutoCloseable {
       throws IOException {
     ApiLayer.checkListeners(config);
     int id = config.get(BrokerConfig.BROKER_ID);
-    PeerCredentials credentials = PeerSecurity.load(config);
+    PeerCredentials credentials = PeerCredentials.load(config);
     Extensions extensions = Extensions.load(config);
     Disk wrapped = extensions.wrapDisk(disk, config.get(BrokerConfig.DATA_DIR));
     CompletableFuture<Broker> started = new CompletableFuture<>();
@@ -95,7 +95,7 @@ public final class Broker implements AutoCloseable {
             disk, config.get(BrokerConfig.DATA_DIR), id, config.get(BrokerConfig.CLUSTER_ID));
     Broker broker = null;
     try {
-      PeerSecurity.requireSecret(credentials, id, directory.bootstrapVoters());
+      credentials.requireSecret(id, directory.bootstrapVoters());
       var handler = new FatalErrorHandler(stopAction);
       var context =
           new BrokerContext(
@@ -152,21 +152,22 @@ public final class Broker implements AutoCloseable {
     for (Extension extension : extensions.all()) {
       extension.start(services);
     }
-    var self =
-        new BrokerEntry(
-            context.self.id(),
-            context.self.incarnation(),
-            advertised.getHostString(),
-            advertised.getPort(),
-            VERSION,
-            MetadataState.MAX_FEATURE_LEVEL,
-            false,
-            new ClientAddresses(
-                kafkaAddress,
-                context.config.get(BrokerConfig.FORWARDED_ADVERTISED),
-                kafkaForwardedAddress),
-            context.config.get(BrokerConfig.BROKER_RACK),
-            context.config.get(BrokerConfig.MAX_PARTITIONS));
+    HostPort forwardedAdvertised = context.config.get(BrokerConfig.FORWARDED_ADVERTISED);
+    RegisterBroker self =
+        RegisterBroker.newBuilder()
+            .setId(context.self.id())
+            .setIncarnation(Uuids.toBytes(context.self.incarnation()))
+            .setHost(advertised.getHostString())
+            .setPort(advertised.getPort())
+            .setForwardedAddress(Objects.toString(forwardedAdvertised, ""))
+            .setKafkaAddress(Objects.toString(kafkaAddress, ""))
+            .setKafkaForwardedAddress(Objects.toString(kafkaForwardedAddress, ""))
+            .setRack(context.config.get(BrokerConfig.BROKER_RACK))
+            .setVersion(VERSION)
+            .setMaxFeatureLevel(MetadataState.MAX_FEATURE_LEVEL)
+            .setMaxPartitions(context.config.get(BrokerConfig.MAX_PARTITIONS))
+            .addAllBootstrapVoters(context.directory.bootstrapVoters())
+            .build();
     raft.firstStart.whenDecided(() -> cluster.registrar.register(self));
     context.scheduler.schedule(RECOVERY_CHECK_MILLIS, this::checkRecovered);
     context.scheduler.schedule(DISK_CHECK_MILLIS, this::checkDisk);

@@ -10,7 +10,6 @@ import io.millrace.broker.cluster.LeaderDirectory;
 import io.millrace.broker.cluster.controller.ClusterRpc;
 import io.millrace.broker.cluster.controller.LeaderBalancer;
 import io.millrace.broker.cluster.controller.LeaderMover;
-import io.millrace.broker.cluster.metadata.MetadataCommands;
 import io.millrace.broker.cluster.metadata.MetadataRaftGroup;
 import io.millrace.broker.common.Platform;
 import io.millrace.broker.common.Scheduler;
@@ -76,9 +75,7 @@ final class ClusterLayer {
             metadata,
             scheduler,
             context.executors.fatalErrorHandler()::fatal,
-            entry ->
-                MetadataCommands.registerBroker(
-                    entry, raft.isJoining(), context.directory.bootstrapVoters()),
+            raft::isJoining,
             raft.metadataReplica::registered);
     balancer =
         new LeaderBalancer(group, leaders, peers::leadershipPolicy, group::isFresh, rpc, scheduler);

@@ -31,17 +31,12 @@ public record Extensions(List<Extension> all) {
 
   /** Each module has ten field numbers in the metadata; see {@code MetadataPart}. */
   private static final Map<Integer, String> MODULE_BY_FIRST_FIELD =
-      Map.of(
-          30,
-          QUEUE,
-          40,
-          AUTH,
-          50,
-          "millrace-kafka",
-          MetadataRaftGroup.SECOND_MACHINE_FIELD,
-          TRANSACTION,
-          70,
-          "millrace-backup");
+      Map.ofEntries(
+          Map.entry(30, QUEUE),
+          Map.entry(40, AUTH),
+          Map.entry(50, "millrace-kafka"),
+          Map.entry(MetadataRaftGroup.SECOND_MACHINE_FIELD, TRANSACTION),
+          Map.entry(70, "millrace-backup"));
 
   /** The modules that keep state in partitions; see {@code PartitionExtension}. */
   static final Map<ControlType, String> MODULE_BY_ENTRY_TYPE =

@@ -2,15 +2,15 @@ package io.millrace.broker.cluster;
 
 import io.millrace.broker.cluster.message.MetadataCommand;
 import io.millrace.broker.cluster.message.MetadataResult;
-import io.millrace.broker.cluster.metadata.state.BrokerEntry;
+import io.millrace.broker.cluster.message.RegisterBroker;
 import io.millrace.broker.cluster.metadata.state.MetadataResults;
 import io.millrace.broker.cluster.metadata.state.MetadataState;
 import io.millrace.broker.common.Backoff;
 import io.millrace.broker.common.FatalErrorHandler;
 import io.millrace.broker.common.Scheduler;
 import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.function.BooleanSupplier;
 import java.util.function.Consumer;
-import java.util.function.Function;
 import java.util.function.IntConsumer;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
@@ -35,11 +35,11 @@ public final class BrokerRegistrar implements AutoCloseable {
   private final MetadataService metadata;
   private final Scheduler scheduler;
   private final Consumer<String> onRejected;
-  private final Function<BrokerEntry, MetadataCommand> command;
+  private final BooleanSupplier joins;
   private final IntConsumer onRegistered;
   private final Backoff backoff = new Backoff(INITIAL_BACKOFF_MILLIS, MAX_BACKOFF_MILLIS);
   private final AtomicBoolean registering = new AtomicBoolean();
-  private volatile @Nullable BrokerEntry broker;
+  private volatile @Nullable RegisterBroker broker;
   private volatile long registeredIndex = Long.MAX_VALUE;
   private volatile boolean closed;
 
@@ -47,31 +47,32 @@ public final class BrokerRegistrar implements AutoCloseable {
    * Creates a registrar.
    *
    * @param onRejected called once if this broker must not join the cluster
-   * @param command builds the command for each attempt
+   * @param joins whether the broker's directory was formatted to join a cluster and has never
+   *     registered. It is asked before each attempt.
    * @param onRegistered receives the generation of this broker's metadata replica; must not block
    */
   public BrokerRegistrar(
       MetadataService metadata,
       Scheduler scheduler,
       Consumer<String> onRejected,
-      Function<BrokerEntry, MetadataCommand> command,
+      BooleanSupplier joins,
       IntConsumer onRegistered) {
     this.metadata = metadata;
     this.scheduler = scheduler;
     this.onRejected = onRejected;
-    this.command = command;
+    this.joins = joins;
     this.onRegistered = onRegistered;
   }
 
   /** Starts the first registration. */
-  public void register(BrokerEntry self) {
+  public void register(RegisterBroker self) {
     broker = self;
     registerAgain();
   }
 
   /** Repeats the registration to learn the current generation, unless one is in progress. */
   public void registerAgain() {
-    BrokerEntry self = broker;
+    RegisterBroker self = broker;
     if (self != null && registering.compareAndSet(false, true)) {
       backoff.reset();
       attempt(self);
@@ -88,19 +89,21 @@ public final class BrokerRegistrar implements AutoCloseable {
     return state.index() >= registeredIndex;
   }
 
-  private void attempt(BrokerEntry self) {
+  private void attempt(RegisterBroker self) {
     if (!closed) {
+      RegisterBroker.Builder register = self.toBuilder().setJoins(joins.getAsBoolean());
+      MetadataCommand command = MetadataCommand.newBuilder().setRegisterBroker(register).build();
       FatalErrorHandler.watch(
           metadata
-              .submit(command.apply(self), ATTEMPT_MILLIS)
+              .submit(command, ATTEMPT_MILLIS)
               .thenAccept(result -> handleResult(self, result)));
     }
   }
 
-  private void handleResult(BrokerEntry self, MetadataResult result) {
+  private void handleResult(RegisterBroker self, MetadataResult result) {
     switch (MetadataResults.code(result)) {
       case NONE -> {
-        LOG.info("Registered broker {} at {}:{}", self.id(), self.host(), self.port());
+        LOG.info("Registered broker {} at {}:{}", self.getId(), self.getHost(), self.getPort());
         registeredIndex = Math.min(registeredIndex, result.getIndex());
         registering.set(false);
         onRegistered.accept(result.getMetadataGeneration());
@@ -109,7 +112,7 @@ public final class BrokerRegistrar implements AutoCloseable {
           onRejected.accept(result.getErrorText());
       default -> {
         // Registration is idempotent, so an unknown outcome is retried too.
-        LOG.info("Broker {} is not registered yet: {}", self.id(), result.getErrorText());
+        LOG.info("Broker {} is not registered yet: {}", self.getId(), result.getErrorText());
         scheduler.schedule(backoff.nextMillis(), () -> attempt(self));
       }
     }

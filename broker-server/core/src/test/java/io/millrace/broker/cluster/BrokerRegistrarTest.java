@@ -1,5 +1,6 @@
 package io.millrace.broker.cluster;
 
+import static io.millrace.broker.cluster.Commands.registration;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import io.millrace.broker.cluster.metadata.state.BrokerEntry;
@@ -18,7 +19,7 @@ class BrokerRegistrarTest {
         cluster.node(broker).metadata,
         cluster.scheduler,
         rejections::add,
-        Commands::register,
+        () -> false,
         generation -> {});
   }
 
@@ -30,7 +31,7 @@ class BrokerRegistrarTest {
   void registersThroughTheLeader() {
     cluster.elect(1);
     BrokerRegistrar registrar = registrar(2);
-    registrar.register(cluster.node(2).entry());
+    registrar.register(registration(cluster.node(2).entry()));
     assertThat(registrar.isCaughtUp()).isFalse();
     cluster.scheduler.advance(100);
     assertThat(registered(2)).isEqualTo(cluster.node(2).entry());
@@ -43,7 +44,7 @@ class BrokerRegistrarTest {
     cluster.elect(1);
     cluster.node(2).lagging = true;
     BrokerRegistrar registrar = registrar(2);
-    registrar.register(cluster.node(2).entry());
+    registrar.register(registration(cluster.node(2).entry()));
     cluster.scheduler.advance(100);
     assertThat(registered(2)).isNotNull();
     assertThat(registrar.isCaughtUp()).isFalse();
@@ -54,11 +55,11 @@ class BrokerRegistrarTest {
   @Test
   void earlierRegistrationDoesNotProveCatchUp() {
     cluster.elect(1);
-    registrar(2).register(cluster.node(2).entry());
+    registrar(2).register(registration(cluster.node(2).entry()));
     cluster.scheduler.advance(100);
     cluster.link = FakeCluster.Link.DOWN;
     BrokerRegistrar nextProcess = registrar(2);
-    nextProcess.register(cluster.node(2).entry());
+    nextProcess.register(registration(cluster.node(2).entry()));
     cluster.scheduler.advance(100);
     assertThat(cluster.node(2).group.state().broker(2)).isNotNull();
     assertThat(nextProcess.isCaughtUp()).isFalse();
@@ -70,7 +71,7 @@ class BrokerRegistrarTest {
   @Test
   void triesUntilThereIsALeader() {
     BrokerRegistrar registrar = registrar(2);
-    registrar.register(cluster.node(2).entry());
+    registrar.register(registration(cluster.node(2).entry()));
     cluster.scheduler.advance(60_000);
     assertThat(registrar.isCaughtUp()).isFalse();
     cluster.elect(3);
@@ -83,7 +84,7 @@ class BrokerRegistrarTest {
     cluster.elect(1);
     cluster.link = FakeCluster.Link.LOSES_RESPONSES;
     BrokerRegistrar registrar = registrar(2);
-    registrar.register(cluster.node(2).entry());
+    registrar.register(registration(cluster.node(2).entry()));
     cluster.scheduler.advance(100);
     assertThat(registrar.isCaughtUp()).isFalse();
     cluster.link = FakeCluster.Link.UP;
@@ -94,18 +95,19 @@ class BrokerRegistrarTest {
   @Test
   void wipedBrokerIsRejectedPermanently() {
     cluster.elect(1);
-    registrar(2).register(cluster.node(2).entry());
+    registrar(2).register(registration(cluster.node(2).entry()));
     cluster.scheduler.advance(100);
     BrokerRegistrar wiped = registrar(2);
     BrokerEntry entry = cluster.node(2).entry();
-    wiped.register(Commands.broker(2, new UUID(99, 2), entry.host(), entry.port(), "1", 1));
+    wiped.register(
+        registration(Commands.broker(2, new UUID(99, 2), entry.host(), entry.port(), "1", 1)));
     cluster.scheduler.advance(100);
     assertThat(rejections).hasSize(1);
     assertThat(rejections.get(0)).contains("broker 2", new UUID(99, 2).toString());
 
     assertThat(wiped.isCaughtUp()).isFalse();
     int committed = cluster.committed();
-    wiped.register(entry);
+    wiped.register(registration(entry));
     cluster.scheduler.advance(60_000);
     assertThat(cluster.committed()).isEqualTo(committed);
     assertThat(rejections).hasSize(1);
@@ -114,7 +116,7 @@ class BrokerRegistrarTest {
   @Test
   void nothingIsTriedAfterClose() {
     BrokerRegistrar registrar = registrar(2);
-    registrar.register(cluster.node(2).entry());
+    registrar.register(registration(cluster.node(2).entry()));
     cluster.scheduler.advance(BrokerRegistrar.ATTEMPT_MILLIS + 50);
     registrar.close();
     cluster.elect(1);

@@ -3,6 +3,7 @@ package io.millrace.broker.cluster;
 import io.millrace.broker.cluster.message.AssignedReplica;
 import io.millrace.broker.cluster.message.MetadataCommand;
 import io.millrace.broker.cluster.message.PartitionAssignment;
+import io.millrace.broker.cluster.message.RegisterBroker;
 import io.millrace.broker.cluster.metadata.MetadataCommands;
 import io.millrace.broker.cluster.metadata.state.BrokerEntry;
 import io.millrace.broker.cluster.metadata.state.ClientAddresses;
@@ -16,6 +17,7 @@ import io.millrace.broker.raft.RaftMember;
 import io.millrace.protocol.message.TopicChanges;
 import io.millrace.protocol.message.TopicSettings;
 import java.util.List;
+import java.util.Objects;
 import java.util.UUID;
 
 /** Complete commands, as a leader proposes them. */
@@ -80,7 +82,31 @@ public final class Commands {
 
   /** Registers a broker that is neither joining nor an initial voter. */
   public static MetadataCommand register(BrokerEntry broker) {
-    return MetadataCommands.registerBroker(broker, false, List.of());
+    return register(broker, false, List.of());
+  }
+
+  public static MetadataCommand register(
+      BrokerEntry broker, boolean joins, List<Integer> bootstrapVoters) {
+    var register =
+        registration(broker).toBuilder().setJoins(joins).addAllBootstrapVoters(bootstrapVoters);
+    return MetadataCommand.newBuilder().setRegisterBroker(register).build();
+  }
+
+  /** Returns what a broker says about itself. */
+  public static RegisterBroker registration(BrokerEntry broker) {
+    return RegisterBroker.newBuilder()
+        .setId(broker.id())
+        .setIncarnation(Uuids.toBytes(broker.incarnation()))
+        .setHost(broker.host())
+        .setPort(broker.port())
+        .setKafkaAddress(Objects.toString(broker.kafkaAddress(), ""))
+        .setForwardedAddress(Objects.toString(broker.addresses().forwarded(), ""))
+        .setKafkaForwardedAddress(Objects.toString(broker.addresses().kafkaForwarded(), ""))
+        .setRack(broker.rack())
+        .setVersion(broker.version())
+        .setMaxFeatureLevel(broker.maxFeatureLevel())
+        .setMaxPartitions(broker.maxPartitions())
+        .build();
   }
 
   /** Returns a broker without a Kafka listener or a partition limit. */

@@ -8,10 +8,9 @@ import io.millrace.broker.cluster.message.AlterTopic;
 import io.millrace.broker.cluster.message.MetadataCommand;
 import io.millrace.broker.cluster.message.MetadataResult;
 import io.millrace.broker.cluster.message.PartitionAssignment;
+import io.millrace.broker.cluster.message.RegisterBroker;
 import io.millrace.broker.cluster.metadata.MetadataCommands;
 import io.millrace.broker.cluster.metadata.MetadataLimits;
-import io.millrace.broker.cluster.metadata.state.BrokerEntry;
-import io.millrace.broker.cluster.metadata.state.ClientAddresses;
 import io.millrace.broker.cluster.metadata.state.MetadataResults;
 import io.millrace.broker.cluster.metadata.state.MetadataState;
 import io.millrace.broker.cluster.metadata.transition.MetadataTransitions;
@@ -141,21 +140,16 @@ class QueuesTest {
   }
 
   private void register(int id, int maxPartitions) {
-    commit(
-        MetadataCommands.registerBroker(
-            new BrokerEntry(
-                id,
-                new UUID(0, id),
-                "host",
-                1,
-                "1",
-                1,
-                false,
-                ClientAddresses.NONE,
-                "",
-                maxPartitions),
-            false,
-            List.of()));
+    var register =
+        RegisterBroker.newBuilder()
+            .setId(id)
+            .setIncarnation(Uuids.toBytes(new UUID(0, id)))
+            .setHost("host")
+            .setPort(1)
+            .setVersion("1")
+            .setMaxFeatureLevel(1)
+            .setMaxPartitions(maxPartitions);
+    commit(MetadataCommand.newBuilder().setRegisterBroker(register).build());
   }
 
   private static MetadataCommand create(String name) {

@@ -17,13 +17,11 @@ import io.millrace.broker.cluster.message.MetadataCommand;
 import io.millrace.broker.cluster.message.MetadataImage;
 import io.millrace.broker.cluster.message.PartitionTarget;
 import io.millrace.broker.cluster.message.PublishPartitions;
-import io.millrace.broker.cluster.message.RegisterBroker;
 import io.millrace.broker.cluster.message.ReplicaReport;
 import io.millrace.broker.cluster.message.ReplicasLeft;
 import io.millrace.broker.cluster.message.SetDraining;
 import io.millrace.broker.cluster.message.SetFeatureLevel;
 import io.millrace.broker.cluster.message.SetTargets;
-import io.millrace.broker.cluster.metadata.state.BrokerEntry;
 import io.millrace.broker.cluster.metadata.state.MetadataImages;
 import io.millrace.broker.cluster.metadata.state.MetadataPart;
 import io.millrace.broker.cluster.metadata.state.MetadataParts;
@@ -44,7 +42,6 @@ import java.util.ArrayList;
 import java.util.Collection;
 import java.util.List;
 import java.util.Map;
-import java.util.Objects;
 import java.util.UUID;
 
 /** Factory methods for {@link MetadataCommand}. */
@@ -81,33 +78,6 @@ public final class MetadataCommands {
     var fields = image.getUnknownFields().toBuilder();
     part.getDescriptorForType().getFields().forEach(field -> fields.clearField(field.getNumber()));
     image.setUnknownFields(fields.mergeFrom(MetadataParts.asFields(part)).build());
-  }
-
-  /**
-   * Registers a broker.
-   *
-   * @param joins whether its directory was formatted to join a cluster and has never registered
-   * @param bootstrapVoters the cluster's initial voters, or empty if the broker is not one of them
-   */
-  public static MetadataCommand registerBroker(
-      BrokerEntry broker, boolean joins, Collection<Integer> bootstrapVoters) {
-    return MetadataCommand.newBuilder()
-        .setRegisterBroker(
-            RegisterBroker.newBuilder()
-                .setId(broker.id())
-                .setIncarnation(Uuids.toBytes(broker.incarnation()))
-                .setHost(broker.host())
-                .setPort(broker.port())
-                .setKafkaAddress(Objects.toString(broker.kafkaAddress(), ""))
-                .setForwardedAddress(Objects.toString(broker.addresses().forwarded(), ""))
-                .setKafkaForwardedAddress(Objects.toString(broker.addresses().kafkaForwarded(), ""))
-                .setRack(broker.rack())
-                .setVersion(broker.version())
-                .setMaxFeatureLevel(broker.maxFeatureLevel())
-                .setMaxPartitions(broker.maxPartitions())
-                .setJoins(joins)
-                .addAllBootstrapVoters(bootstrapVoters))
-        .build();
   }
 
   /**

@@ -51,9 +51,7 @@ class DecommissionDriverTest {
     List<Integer> voters = IntStream.rangeClosed(1, initialVoters).boxed().toList();
     BrokerEntry broker =
         Commands.broker(id, FakeCluster.incarnation(id), "host" + id, 9000 + id, "1", 1);
-    commit(
-        MetadataCommands.registerBroker(
-            broker, id > initialVoters, id > initialVoters ? List.of() : voters));
+    commit(Commands.register(broker, id > initialVoters, id > initialVoters ? List.of() : voters));
   }
 
   private void topic(String name, UUID id, int partitions, Integer... at) {

@@ -43,7 +43,7 @@ class ReassignmentTransitionsTest {
   }
 
   private static MetadataCommand register(int id, UUID incarnation, boolean joins) {
-    return MetadataCommands.registerBroker(
+    return Commands.register(
         Commands.broker(id, incarnation, "host" + id, 9000 + id, "1", 1),
         joins,
         joins ? List.of() : List.of(1, 2, 3));
