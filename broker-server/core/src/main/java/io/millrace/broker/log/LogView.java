@@ -1,9 +1,9 @@
 package io.millrace.broker.log;
 
+import io.millrace.broker.common.BinarySearch;
 import io.millrace.broker.log.segment.EpochTable;
 import io.millrace.broker.log.segment.IndexEntry;
 import io.millrace.broker.log.segment.LogSegment;
-import io.millrace.broker.log.segment.SegmentName;
 import java.nio.file.Path;
 import java.util.List;
 import java.util.function.ToLongFunction;
@@ -68,25 +68,16 @@ record LogView(List<LogSegment> segments, IndexEntry end, EpochTable epochs) {
 
   /** Returns the segment that contains an entry, followed by all later segments. */
   List<LogSegment> fromIndex(long index) {
-    return from(SegmentName::firstIndex, index);
+    return from(segment -> segment.name().firstIndex(), index);
   }
 
   /** Returns the segment that contains an offset, followed by all later segments. */
   List<LogSegment> fromOffset(long offset) {
-    return from(SegmentName::baseOffset, offset);
+    return from(segment -> segment.name().baseOffset(), offset);
   }
 
-  private List<LogSegment> from(ToLongFunction<SegmentName> field, long key) {
-    int low = 1;
-    int high = segments.size();
-    while (low < high) {
-      int middle = (low + high) >>> 1;
-      if (field.applyAsLong(segments.get(middle).name()) <= key) {
-        low = middle + 1;
-      } else {
-        high = middle;
-      }
-    }
-    return segments.subList(low - 1, segments.size());
+  private List<LogSegment> from(ToLongFunction<LogSegment> field, long key) {
+    int first = Math.max(0, BinarySearch.floor(segments, field, key));
+    return segments.subList(first, segments.size());
   }
 }

@@ -1,5 +1,6 @@
 package io.millrace.broker.log.inspect;
 
+import io.millrace.broker.common.BinarySearch;
 import io.millrace.broker.io.Disk;
 import io.millrace.broker.io.Throttler;
 import io.millrace.broker.log.segment.LogFormatException;
@@ -26,7 +27,7 @@ public record LogInspector(Disk disk, Path directory, LogIdentity identity, Thro
 
   /** Returns the position of the last segment that starts at or before an entry, or -1. */
   public static int floor(List<SegmentName> segments, long index) {
-    return (int) segments.stream().filter(name -> name.firstIndex() <= index).count() - 1;
+    return BinarySearch.floor(segments, SegmentName::firstIndex, index);
   }
 
   /** Reads only a segment's header, footer and recovery point. */

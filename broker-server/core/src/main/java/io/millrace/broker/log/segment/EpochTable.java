@@ -1,8 +1,8 @@
 package io.millrace.broker.log.segment;
 
+import io.millrace.broker.common.BinarySearch;
 import java.util.ArrayList;
 import java.util.List;
-import java.util.function.ToLongFunction;
 
 /**
  * The first index and offset of each Raft term in a log, like Kafka's leader epoch cache (KIP-101).
@@ -19,19 +19,15 @@ public record EpochTable(List<Epoch> epochs) {
    *
    * @param firstOffset the offset of the first record in or after the term
    */
-  public record Epoch(long term, long firstIndex, long firstOffset) {}
+  public record Epoch(long term, long firstIndex, long firstOffset) {
+    @Override
+    public String toString() {
+      return "term " + term + " from index " + firstIndex + " offset " + firstOffset;
+    }
+  }
 
   public EpochTable {
     epochs = List.copyOf(epochs);
-  }
-
-  /** Creates a table without offsets. Both arrays are ascending and have the same length. */
-  public static EpochTable of(long[] terms, long[] firstIndexes) {
-    List<Epoch> epochs = new ArrayList<>();
-    for (int i = 0; i < terms.length; i++) {
-      epochs.add(new Epoch(terms[i], firstIndexes[i], 0));
-    }
-    return new EpochTable(epochs);
   }
 
   /**
@@ -47,7 +43,7 @@ public record EpochTable(List<Epoch> epochs) {
   }
 
   private long termStartAt(long index) {
-    int i = floor(Epoch::firstIndex, index);
+    int i = BinarySearch.floor(epochs, Epoch::firstIndex, index);
     return i < 0 ? 0 : firstIndex(i);
   }
 
@@ -94,7 +90,7 @@ public record EpochTable(List<Epoch> epochs) {
 
   /** Returns the table without the terms that start after an index. */
   public EpochTable upTo(long lastIndex) {
-    int keep = floor(Epoch::firstIndex, lastIndex) + 1;
+    int keep = BinarySearch.floor(epochs, Epoch::firstIndex, lastIndex) + 1;
     return keep == size() ? this : new EpochTable(epochs.subList(0, keep));
   }
 
@@ -114,45 +110,24 @@ public record EpochTable(List<Epoch> epochs) {
 
   /** Returns the term of an entry, or 0 if it precedes the table. */
   public long termAt(long index) {
-    int i = floor(Epoch::firstIndex, index);
+    int i = BinarySearch.floor(epochs, Epoch::firstIndex, index);
     return i < 0 ? 0 : term(i);
   }
 
   /** Returns the first offset of any later term, or else {@code logEndOffset}. */
   public long endOffsetOfTerm(long term, long logEndOffset) {
-    int i = floor(Epoch::term, term);
+    int i = BinarySearch.floor(epochs, Epoch::term, term);
     return i + 1 < size() ? firstOffset(i + 1) : logEndOffset;
   }
 
   /** Returns the term that wrote an offset, or the last term for the log end. 0 means unknown. */
   public long termOfOffset(long offset) {
-    int i = floor(Epoch::firstOffset, offset);
+    int i = BinarySearch.floor(epochs, Epoch::firstOffset, offset);
     return i < 0 ? 0 : term(i);
-  }
-
-  /** Returns the last position whose field is at most {@code key}, or -1. */
-  private int floor(ToLongFunction<Epoch> field, long key) {
-    int low = 0;
-    int high = size();
-    while (low < high) {
-      int middle = (low + high) >>> 1;
-      if (field.applyAsLong(epochs.get(middle)) <= key) {
-        low = middle + 1;
-      } else {
-        high = middle;
-      }
-    }
-    return low - 1;
   }
 
   @Override
   public String toString() {
-    StringBuilder text = new StringBuilder("[");
-    for (int i = 0; i < size(); i++) {
-      text.append(i == 0 ? "term " : ", term ").append(term(i));
-      text.append(" from index ").append(firstIndex(i));
-      text.append(" offset ").append(firstOffset(i));
-    }
-    return text.append(']').toString();
+    return epochs.toString();
   }
 }

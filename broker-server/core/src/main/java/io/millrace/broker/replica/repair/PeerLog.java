@@ -2,9 +2,9 @@ package io.millrace.broker.replica.repair;
 
 import io.millrace.broker.log.repair.SegmentRepair.Gap;
 import io.millrace.broker.log.segment.EpochTable;
+import io.millrace.broker.log.segment.EpochTable.Epoch;
 import io.millrace.protocol.message.CompactedInfo;
 import io.millrace.protocol.message.ReplicaStateResponse;
-import io.millrace.protocol.message.TermStart;
 import java.util.List;
 
 /**
@@ -53,9 +53,10 @@ record PeerLog(
         response.getFirstOffset(),
         response.getLastIndex(),
         response.getLastTerm(),
-        EpochTable.of(
-            response.getTermsList().stream().mapToLong(TermStart::getTerm).toArray(),
-            response.getTermsList().stream().mapToLong(TermStart::getFirstIndex).toArray()),
+        new EpochTable(
+            response.getTermsList().stream()
+                .map(start -> new Epoch(start.getTerm(), start.getFirstIndex(), 0))
+                .toList()),
         response.getCorruptList().stream()
             .map(
                 range ->

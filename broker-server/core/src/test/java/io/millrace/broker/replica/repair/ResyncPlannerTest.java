@@ -21,13 +21,13 @@ class ResyncPlannerTest {
   private static final List<Integer> OTHERS = List.of(2, 3);
 
   private static ResyncPlanner.LocalLog local(boolean intact, long lastIndex, long lastTerm) {
-    EpochTable terms = EpochTable.of(new long[] {lastTerm}, new long[] {1});
+    EpochTable terms = EpochTable.EMPTY.with(lastTerm, 1, 0);
     return new ResyncPlanner.LocalLog(1, intact, 1, lastIndex, lastTerm, terms, null);
   }
 
   private static PeerLog peer(
       int broker, boolean voting, boolean intact, long leadsInTerm, long lastIndex, long lastTerm) {
-    EpochTable terms = EpochTable.of(new long[] {lastTerm}, new long[] {1});
+    EpochTable terms = EpochTable.EMPTY.with(lastTerm, 1, 0);
     return new PeerLog(
         broker,
         true,
@@ -64,7 +64,7 @@ class ResyncPlannerTest {
         0,
         0,
         0,
-        EpochTable.of(new long[0], new long[0]),
+        EpochTable.EMPTY,
         List.of(),
         false,
         0,
@@ -269,16 +269,14 @@ class ResyncPlannerTest {
   }
 
   private static EpochTable table(List<Integer> terms, long first) {
-    List<long[]> starts = new ArrayList<>();
+    List<EpochTable.Epoch> starts = new ArrayList<>();
     for (int index = (int) first; index <= terms.size(); index++) {
       long term = terms.get(index - 1);
-      if (starts.isEmpty() || starts.get(starts.size() - 1)[0] != term) {
-        starts.add(new long[] {term, index});
+      if (starts.isEmpty() || starts.get(starts.size() - 1).term() != term) {
+        starts.add(new EpochTable.Epoch(term, index, 0));
       }
     }
-    return EpochTable.of(
-        starts.stream().mapToLong(s -> s[0]).toArray(),
-        starts.stream().mapToLong(s -> s[1]).toArray());
+    return new EpochTable(starts);
   }
 
   @Provide
