@@ -297,17 +297,15 @@ public final class NettyServer implements AutoCloseable {
   void addHandlers(Channel channel, NettyConnection connection) {
     FrameDecoder decoder = new FrameDecoder(connection::maxFrameBytes, connection::defersRequests);
     connection.enableProgressReports();
-    channel.pipeline().addLast(new TlsDetector(connection, peerTls, clientTls, tlsReadPool));
     channel
         .pipeline()
+        .addLast(new TlsDetector(connection, peerTls, clientTls, tlsReadPool))
         .addLast(new InboundGate(connection, shared, decoder::pendingFrameBytes))
         .addLast(decoder)
         .addLast(new PeerFaultHandler(shared.faults, connection::peerBrokerId))
         // Buffers the frames that complete while the connection is paused.
         .addLast(new FlowControlHandler())
-        .addLast(new RequestDispatcher(connection, shared, routes, () -> shuttingDown));
-    channel
-        .pipeline()
+        .addLast(new RequestDispatcher(connection, shared, routes, () -> shuttingDown))
         .addFirst(new SlowLinkHandler(shared.faults, () -> connection.peerBrokerId() != 0));
   }
 
