@@ -33,16 +33,17 @@ final class BatchChecks {
     return BatchHeader.read(batch, pos);
   }
 
-  /** Verifies the checksum. Call {@link #header} first. */
-  static void crc(ByteBuffer batch) throws InvalidBatchException {
-    int pos = batch.position();
-    if (!BatchHeader.crcMatches(batch, pos, batch.remaining())) {
+  /** Like {@link #header}, but also verifies the checksum of the whole batch. */
+  static BatchHeader verifiedHeader(ByteBuffer batch) throws InvalidBatchException {
+    BatchHeader header = header(batch);
+    if (!BatchHeader.crcMatches(batch, batch.position(), batch.remaining())) {
       throw new InvalidBatchException(
           ErrorCode.CORRUPT_BATCH,
           String.format(
               "a batch of %d bytes does not match its checksum %08x",
-              batch.remaining(), BatchHeader.crc(batch, pos)));
+              batch.remaining(), header.crc()));
     }
+    return header;
   }
 
   /** Returns a view of the bytes after the header. */

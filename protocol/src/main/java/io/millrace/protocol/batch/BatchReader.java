@@ -23,8 +23,7 @@ public final class BatchReader {
    */
   public static List<RecordView> records(ByteBuffer batch, int maxDecompressedBytes)
       throws InvalidBatchException {
-    BatchHeader header = BatchChecks.header(batch);
-    BatchChecks.crc(batch);
+    BatchHeader header = BatchChecks.verifiedHeader(batch);
     ByteBuffer records =
         Codecs.decompress(header, BatchChecks.records(batch), maxDecompressedBytes);
     // Decoded records can be many times larger, so uncompressed batches need the limit too.
@@ -39,8 +38,7 @@ public final class BatchReader {
 
   /** Verifies a batch's checksum, and returns the whole batch as the value of a record. */
   public static RecordView undecoded(ByteBuffer batch, long offset) throws InvalidBatchException {
-    BatchHeader header = BatchChecks.header(batch);
-    BatchChecks.crc(batch);
+    BatchHeader header = BatchChecks.verifiedHeader(batch);
     byte[] bytes = new byte[batch.remaining()];
     batch.get(batch.position(), bytes);
     return new RecordView(offset, header.maxTimestamp(), null, bytes, List.of());

@@ -105,8 +105,7 @@ public final class BatchValidator {
   public static BatchHeader validate(ByteBuffer batch, int maxBytes, Limits limits)
       throws InvalidBatchException {
     checkSize(batch, 0, maxBytes, true);
-    BatchHeader header = BatchChecks.header(batch);
-    BatchChecks.crc(batch);
+    BatchHeader header = BatchChecks.verifiedHeader(batch);
     checkAttributes(header);
     checkCounts(header);
     checkProducer(header);

@@ -102,8 +102,7 @@ public final class ControlBatch {
    * @throws InvalidBatchException if it is corrupt or not a control batch
    */
   public static ControlRecord decode(ByteBuffer batch) throws InvalidBatchException {
-    BatchHeader header = BatchChecks.header(batch);
-    BatchChecks.crc(batch);
+    BatchHeader header = BatchChecks.verifiedHeader(batch);
     if (header.attributes() != BatchHeader.CONTROL_BIT
         || header.recordCount() != 0
         || header.lastOffsetDelta() != -1) {

@@ -30,7 +30,7 @@ public final class Frames {
     ByteBuf prefix;
     try {
       int payloadBytes = payload == null ? 0 : payload.readableBytes();
-      prefix = prefix(alloc, kind.code(), response, correlation, header, payloadBytes);
+      prefix = encodePrefix(alloc, kind.code(), response, correlation, header, payloadBytes);
       if (payload == null || payloadBytes == 0) {
         ReferenceCountUtil.release(payload);
         return prefix;
@@ -45,17 +45,6 @@ public final class Frames {
         .addFlattenedComponents(true, payload);
   }
 
-  /** Encodes a frame up to its payload. The caller must then write exactly {@code payloadBytes}. */
-  public static ByteBuf encodePrefix(
-      ByteBufAllocator alloc,
-      ApiKind kind,
-      boolean response,
-      int correlation,
-      Message header,
-      long payloadBytes) {
-    return prefix(alloc, kind.code(), response, correlation, header, payloadBytes);
-  }
-
   /** Encodes a response that contains only an error. The request kind may be unknown. */
   public static ByteBuf errorResponse(
       ByteBufAllocator alloc,
@@ -63,10 +52,12 @@ public final class Frames {
       int correlation,
       ErrorCode code,
       @Nullable String text) {
-    return prefix(alloc, kindCode, true, correlation, Errors.response(Errors.info(code, text)), 0);
+    Message header = Errors.response(Errors.info(code, text));
+    return encodePrefix(alloc, kindCode, true, correlation, header, 0);
   }
 
-  private static ByteBuf prefix(
+  /** Encodes a frame up to its payload. The caller must then write exactly {@code payloadBytes}. */
+  public static ByteBuf encodePrefix(
       ByteBufAllocator alloc,
       int kindCode,
       boolean response,

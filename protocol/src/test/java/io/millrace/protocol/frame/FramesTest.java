@@ -209,7 +209,7 @@ class FramesTest {
 
   @Test
   void prefixCountsThePayloadThatFollows() {
-    ByteBuf prefix = Frames.encodePrefix(ALLOC, ApiKind.FETCH, true, -2, HEADER, 5);
+    ByteBuf prefix = Frames.encodePrefix(ALLOC, ApiKind.FETCH.code(), true, -2, HEADER, 5);
     ByteBuf whole = Unpooled.wrappedBuffer(prefix, Unpooled.copiedBuffer(new byte[5]));
     Frame frame = decode(whole);
     assertThat(frame.kind()).isEqualTo(ApiKind.FETCH);
@@ -225,7 +225,8 @@ class FramesTest {
   void rejectsFrameOver2GiB() {
     assertThatThrownBy(
             () ->
-                Frames.encodePrefix(ALLOC, ApiKind.FETCH, true, 1, HEADER, Integer.MAX_VALUE - 8L))
+                Frames.encodePrefix(
+                    ALLOC, ApiKind.FETCH.code(), true, 1, HEADER, Integer.MAX_VALUE - 8L))
         .isInstanceOf(IllegalArgumentException.class)
         .hasMessageContaining("2147483639 payload bytes exceeds 2 GiB");
   }

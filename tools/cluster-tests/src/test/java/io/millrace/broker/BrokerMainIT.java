@@ -182,7 +182,7 @@ class BrokerMainIT {
       ByteBuf prefix =
           Frames.encodePrefix(
               UnpooledByteBufAllocator.DEFAULT,
-              ApiKind.PRODUCE,
+              ApiKind.PRODUCE.code(),
               false,
               1,
               ProduceRequest.getDefaultInstance(),

@@ -62,9 +62,8 @@ final class NettyResponder implements Responder {
     claim(null, release);
     ByteBuf head;
     try {
-      head =
-          Frames.encodePrefix(
-              allocator(), kind, true, correlation, header, OutboundResponse.bytesOf(slices));
+      long payloadBytes = OutboundResponse.bytesOf(slices);
+      head = Frames.encodePrefix(allocator(), kind.code(), true, correlation, header, payloadBytes);
     } catch (RuntimeException e) {
       release.run();
       sendServerError(e);
