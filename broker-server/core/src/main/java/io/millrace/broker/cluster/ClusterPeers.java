@@ -112,9 +112,9 @@ public final class ClusterPeers implements BrokerLiveness, AutoCloseable {
     return brokerId == self || network.isConnected(brokerId);
   }
 
-  /** Returns whether a peer is up, as this broker or one of its live peers sees it. */
-  public boolean isUpAnywhere(int brokerId) {
-    return network.links().hasRouteTo(brokerId);
+  /** Returns the peers that are up, as this broker or one of its live peers sees it. */
+  public List<Integer> upAnywhere() {
+    return all().stream().filter(network.links()::hasRouteTo).toList();
   }
 
   /** Returns whether a peer is connected and responsive. A paused broker keeps its connections. */

@@ -53,7 +53,7 @@ public final class ReplicationMetrics {
     List<Integer> livePeers = new ArrayList<>(peers.all());
     livePeers.removeAll(peers.notUp());
     // A leader behind a failed link still serves its clients.
-    List<Integer> runningPeers = peers.all().stream().filter(peers::isUpAnywhere).toList();
+    List<Integer> runningPeers = peers.upAnywhere();
     for (TopicEntry topic : metadata.state().topics()) {
       for (int partition = 0; partition < topic.partitions().size(); partition++) {
         sample(topic, partition, livePeers, runningPeers);
