@@ -19,12 +19,7 @@ public final class JRaftRuntime {
           "com.google.protobuf.use_unsafe_pre22_gencode", "true");
 
   static {
-    PROPERTIES.forEach(
-        (name, value) -> {
-          if (System.getProperty(name) == null) {
-            System.setProperty(name, value);
-          }
-        });
+    PROPERTIES.forEach(System.getProperties()::putIfAbsent);
   }
 
   private JRaftRuntime() {}

@@ -1,5 +1,7 @@
 package io.millrace.pools;
 
+import static java.util.Objects.requireNonNull;
+
 import com.google.errorprone.annotations.concurrent.GuardedBy;
 import java.util.ArrayDeque;
 import java.util.concurrent.Executor;
@@ -54,9 +56,7 @@ public final class WorkerPool implements Executor {
 
   @Override
   public void execute(Runnable task) {
-    if (task == null) {
-      throw new NullPointerException("task");
-    }
+    requireNonNull(task, "task");
     Worker worker;
     lock.lock();
     try {

@@ -6,7 +6,6 @@ import com.alipay.sofa.jraft.core.State;
 import com.alipay.sofa.jraft.entity.PeerId;
 import com.alipay.sofa.jraft.rpc.RpcRequests.AppendEntriesRequest;
 import com.alipay.sofa.jraft.util.ThreadId;
-import io.millrace.broker.replica.RaftContext;
 import io.millrace.broker.replica.Replica;
 import io.millrace.jraft.NodeHooks;
 import java.util.Map;
@@ -15,13 +14,11 @@ import java.util.concurrent.ConcurrentHashMap;
 /** Keeps a {@link FollowerFlow} for each follower of one replica. Thread-safe. */
 final class FollowerFlows {
 
-  private final RaftContext context;
   private final JRaftNode node;
   private final FollowerFlow.Leader leader;
   private final Map<String, FollowerFlow> byMember = new ConcurrentHashMap<>();
 
   FollowerFlows(JRaftNode node, Replica replica) {
-    this.context = node.context;
     this.node = node;
     this.leader =
         new FollowerFlow.Leader(
@@ -54,9 +51,9 @@ final class FollowerFlows {
           new FollowerFlow(
               replicator,
               leader,
-              context.sendBudgets().of(PeerIds.brokerOf(peer)),
-              new CatchUpThrottle(context.catchUpRate()),
-              context.scheduler()::nowMillis);
+              node.context.sendBudgets().of(PeerIds.brokerOf(peer)),
+              new CatchUpThrottle(node.context.catchUpRate()),
+              node.context.scheduler()::nowMillis);
       byMember.put(peer.toString(), flow);
     }
     return flow;

@@ -21,11 +21,7 @@ public final class ReplicaWiring {
 
   private static final Logger LOG = LoggerFactory.getLogger(Replica.class);
 
-  private final RaftContext context;
-  private final ReplicaSpec spec;
-  private final PartitionLog log;
   private final StateMachineFactory factory;
-  private final ReplicaFailure failure;
   private final Replica replica;
   private final ReplicaStateMachine stateMachine;
 
@@ -45,7 +41,7 @@ public final class ReplicaWiring {
       throws IOException {
     try {
       var wiring = new ReplicaWiring(context, spec, files, factory, onFailure);
-      wiring.startNode(files);
+      wiring.startNode(context, files);
       return wiring.replica;
     } catch (IOException | RuntimeException e) {
       close(spec, files.log(), factory);
@@ -59,16 +55,14 @@ public final class ReplicaWiring {
       ReplicaFiles files,
       StateMachineFactory factory,
       Consumer<String> onFailure) {
-    this.context = context;
-    this.spec = spec;
-    this.log = files.log();
     this.factory = factory;
-    this.failure = new ReplicaFailure(spec, context.hardState(), why -> failed(why, onFailure));
-    this.replica = new Replica(context, spec, files, failure, () -> close(spec, this.log, factory));
+    PartitionLog log = files.log();
+    var failure = new ReplicaFailure(spec, context.hardState(), why -> failed(why, onFailure));
+    this.replica = new Replica(context, spec, files, failure, () -> close(spec, log, factory));
     this.stateMachine = factory.create(replica, log);
   }
 
-  private void startNode(ReplicaFiles files) throws IOException {
+  private void startNode(RaftContext context, ReplicaFiles files) throws IOException {
     var checkpointer =
         new Checkpointer(
             files,
@@ -77,22 +71,22 @@ public final class ReplicaWiring {
             stateMachine::checkpoint,
             context.scheduler()::nowMillis,
             context.diskLane(),
-            failure::storageFailed);
+            replica::storageFailed);
     var truncator = new PrefixTruncator(files, checkpointer, context.diskLane());
     replica.retention = new ReplicaRetention(replica, truncator, stateMachine, context.disk());
     replica.applier = new ReplicaApplier(replica, stateMachine, factory, checkpointer);
     Checkpoint checkpoint = files.checkpoint();
-    files.configurations().load(log, checkpoint);
+    files.configurations().load(files.log(), checkpoint);
     if (checkpoint != null) {
       replica.applier.restore(checkpoint);
     }
     replica.node.start(replica, replica.applier, checkpointer);
     LOG.info(
         "{}: replica {} started at entry {}, {}",
-        spec.displayName(),
-        spec.self(),
-        log.lastIndex(),
-        log.recovery().summary());
+        replica.name(),
+        replica.spec().self(),
+        files.log().lastIndex(),
+        files.log().recovery().summary());
   }
 
   private void failed(String reason, Consumer<String> owner) {

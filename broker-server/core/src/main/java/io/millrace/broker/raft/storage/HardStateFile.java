@@ -24,7 +24,6 @@ public final class HardStateFile implements AutoCloseable {
 
   static final int MAGIC = 0x4D52564A;
   static final short VERSION = 1;
-  static final int FILE_HEADER_BYTES = FileHeader.BYTES;
   static final int PREALLOCATED_BYTES = 1024 * 1024;
 
   /**
@@ -66,11 +65,11 @@ public final class HardStateFile implements AutoCloseable {
         zeros.clear().limit((int) Math.min(zeros.capacity(), size - at));
         file.write(zeros, at);
       }
-      ByteBuffer header = ByteBuffer.allocate(FILE_HEADER_BYTES);
+      ByteBuffer header = ByteBuffer.allocate(FileHeader.BYTES);
       FileHeader.put(header, MAGIC, VERSION);
       file.write(header.flip(), 0);
-      long end = FILE_HEADER_BYTES + (long) body.remaining();
-      file.write(body, FILE_HEADER_BYTES);
+      long end = FileHeader.BYTES + (long) body.remaining();
+      file.write(body, FileHeader.BYTES);
       file.sync();
       return new HardStateFile(file, end, size);
     } catch (IOException | RuntimeException e) {

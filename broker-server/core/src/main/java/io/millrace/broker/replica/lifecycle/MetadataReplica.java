@@ -137,8 +137,8 @@ public final class MetadataReplica {
       generation = givenGeneration;
       start();
     } catch (IOException | RuntimeException e) {
-      creationFailed =
-          true; // The peers keep announcing the new generation, which triggers a retry.
+      // The peers keep announcing the new generation, which triggers a retry.
+      creationFailed = true;
       LOG.error("Failed to create the metadata replica", e);
     }
   }

@@ -11,7 +11,6 @@ import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.security.MessageDigest;
 import java.security.NoSuchAlgorithmException;
-import java.util.Arrays;
 import java.util.concurrent.TimeUnit;
 import java.util.function.LongSupplier;
 import org.jspecify.annotations.Nullable;
@@ -84,8 +83,7 @@ final class EntryDigests {
       }
       digest.setNextOffset(CopiedBatches.offsetAfter(batch.slice()));
     }
-    byte[] hash = sha.digest();
-    return digest.setDigest(ByteString.copyFrom(Arrays.copyOf(hash, DIGEST_BYTES))).build();
+    return digest.setDigest(ByteString.copyFrom(sha.digest(), 0, DIGEST_BYTES)).build();
   }
 
   private static MessageDigest sha256() {

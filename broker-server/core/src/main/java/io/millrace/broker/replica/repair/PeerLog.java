@@ -1,9 +1,9 @@
 package io.millrace.broker.replica.repair;
 
-import io.millrace.broker.log.repair.SegmentRepair.Gap;
 import io.millrace.broker.log.segment.EpochTable;
 import io.millrace.broker.log.segment.EpochTable.Epoch;
 import io.millrace.protocol.message.CompactedInfo;
+import io.millrace.protocol.message.EntryRange;
 import io.millrace.protocol.message.ReplicaStateResponse;
 import java.util.List;
 
@@ -35,7 +35,7 @@ record PeerLog(
     long lastIndex,
     long lastTerm,
     EpochTable terms,
-    List<Gap> corrupt,
+    List<EntryRange> corrupt,
     boolean joining,
     long logEndOffset,
     CompactedInfo compacted,
@@ -57,15 +57,7 @@ record PeerLog(
             response.getTermsList().stream()
                 .map(start -> new Epoch(start.getTerm(), start.getFirstIndex(), 0))
                 .toList()),
-        response.getCorruptList().stream()
-            .map(
-                range ->
-                    new Gap(
-                        range.getFirstIndex(),
-                        range.getNextIndex(),
-                        range.getFirstOffset(),
-                        range.getNextOffset()))
-            .toList(),
+        response.getCorruptList(),
         response.getJoins(),
         response.getLogEndOffset(),
         response.getCompacted(),
@@ -78,7 +70,8 @@ record PeerLog(
   boolean canRead(long first, long next) {
     return firstIndex <= first
         && next <= lastIndex + 1
-        && corrupt.stream().noneMatch(gap -> gap.firstIndex() < next && first < gap.nextIndex());
+        && corrupt.stream()
+            .noneMatch(gap -> gap.getFirstIndex() < next && first < gap.getNextIndex());
   }
 
   /** Returns whether the peer has a compacted file that a log starting at this offset continues. */
