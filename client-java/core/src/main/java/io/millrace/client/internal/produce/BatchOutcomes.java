@@ -43,19 +43,16 @@ final class BatchOutcomes {
   private final Sender sender;
   private final MetadataCache metadata;
   private final Backoff backoff;
-  private final long deliveryTimeoutMillis;
 
-  BatchOutcomes(
-      Sender sender, MetadataCache metadata, Backoff backoff, long deliveryTimeoutMillis) {
+  BatchOutcomes(Sender sender, MetadataCache metadata, Backoff backoff) {
     this.sender = sender;
     this.metadata = metadata;
     this.backoff = backoff;
-    this.deliveryTimeoutMillis = deliveryTimeoutMillis;
   }
 
   void onResponse(ProduceAttempt attempt, ProduceResponse response) {
     int throttleMillis = response.getContext().getThrottleMillis();
-    sender.scheduler().throttle(attempt.broker, throttleMillis);
+    sender.scheduler.throttle(attempt.broker, throttleMillis);
     if (response.getResultsCount() != attempt.batches.size()) {
       String text =
           "broker %s returned %s results for %s batches"
@@ -121,7 +118,7 @@ final class BatchOutcomes {
       batch.maybeStored |= maybeStored;
       if (code == ErrorCode.PRODUCER_FENCED) {
         queue.producerFenced();
-        sender.producerId().invalidate(queue.producerId());
+        sender.producerId.invalidate(queue.producerId());
       }
 
       fail(batch, terminal(batch, code, text));
@@ -166,9 +163,9 @@ final class BatchOutcomes {
 
   /** Returns true if the hint changed the known leader. */
   private boolean applyLeaderHint(PartitionQueue queue, LeaderHint hint) {
-    int before = sender.scheduler().leader(queue);
-    metadata.leaderHint(queue.topic(), queue.topicId(), queue.partition(), hint);
-    int after = sender.scheduler().leader(queue);
+    int before = sender.scheduler.leader(queue);
+    metadata.leaderHint(queue.topic, queue.topicId, queue.partition, hint);
+    int after = sender.scheduler.leader(queue);
     if (after == before) {
       metadata.refreshSoon();
     }
@@ -193,7 +190,7 @@ final class BatchOutcomes {
     if (brokersMayDisagree || !metadata.isRefreshedSince(batch.invalidSinceNanos)) {
       return true;
     }
-    TopicView topic = metadata.view().topic(batch.queue.topic());
+    TopicView topic = metadata.view().topic(batch.queue.topic);
     return topic != null
         && (keyless
             ? topic.requiresKeys()
@@ -232,7 +229,7 @@ final class BatchOutcomes {
 
   /** Fails a batch whose delivery timeout has passed and that is not in flight. */
   void expired(ProducerBatch batch) {
-    boolean hasLeader = metadata.view().broker(sender.scheduler().leader(batch.queue)) != null;
+    boolean hasLeader = metadata.view().broker(sender.scheduler.leader(batch.queue)) != null;
     String problem =
         batch.maybeStored ? "no acknowledgement" : hasLeader ? "no write accepted" : "no leader";
     String message =
@@ -240,7 +237,7 @@ final class BatchOutcomes {
             .formatted(
                 problem,
                 batch.queue,
-                deliveryTimeoutMillis,
+                sender.config.deliveryTimeout().toMillis(),
                 records(batch),
                 batch.maybeStored ? "possibly stored" : "not stored");
     String last = batch.queue.state.lastFailure();
@@ -257,9 +254,9 @@ final class BatchOutcomes {
   /**
    * Fails every record of a topic, with an error for the record's outcome, and retires the route.
    */
-  void failAll(TopicRoute route, MemoryBudget budget, Function<Outcome, MillraceException> error) {
+  void failAll(TopicRoute route, Function<Outcome, MillraceException> error) {
     MillraceException notSent = error.apply(Outcome.NOT_DONE);
-    route.retire().forEach(waiting -> failWaiting(waiting, budget, notSent));
+    route.retire().forEach(waiting -> failWaiting(waiting, notSent));
     for (PartitionQueue queue : route.queues()) {
       queue.state.takeAll().forEach(batch -> fail(batch, error.apply(outcome(batch))));
       queue.retire().forEach(batch -> fail(batch, notSent));
@@ -270,7 +267,7 @@ final class BatchOutcomes {
     if (batch.completed) {
       return;
     }
-    sender.failures().add(batch.queue.topic(), batch.recordCount(), failure);
+    sender.failures.add(batch.queue.topic, batch.recordCount(), failure);
     batch.fail(failure);
     batch.completed = true;
     if (batch.built != null) {
@@ -278,9 +275,10 @@ final class BatchOutcomes {
     }
   }
 
-  void failWaiting(TopicRoute.Waiting waiting, MemoryBudget budget, MillraceException failure) {
-    sender.failures().add(waiting.record().topic(), 1, failure);
+  void failWaiting(TopicRoute.Waiting waiting, MillraceException failure) {
+    sender.failures.add(waiting.record().topic(), 1, failure);
     var future = waiting.future();
-    budget.releaseAndComplete(waiting.memoryBytes(), () -> future.completeExceptionally(failure));
+    sender.budget.releaseAndComplete(
+        waiting.memoryBytes(), () -> future.completeExceptionally(failure));
   }
 }

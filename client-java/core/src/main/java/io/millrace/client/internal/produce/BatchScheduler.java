@@ -126,10 +126,10 @@ final class BatchScheduler {
 
   /** Returns the leader's broker id, or {@link TopicView#NO_LEADER}. */
   int leader(PartitionQueue queue) {
-    TopicView topic = metadata.view().topic(queue.topic());
-    return topic == null || !topic.id().equals(queue.topicId())
+    TopicView topic = metadata.view().topic(queue.topic);
+    return topic == null || !topic.id().equals(queue.topicId)
         ? TopicView.NO_LEADER
-        : topic.leader(queue.partition());
+        : topic.leader(queue.partition);
   }
 
   /**
@@ -270,8 +270,8 @@ final class BatchScheduler {
   }
 
   private boolean hasGrown(PartitionQueue queue) {
-    TopicView topic = metadata.view().topic(queue.topic());
-    return topic != null && topic.partitions() > queue.partitionCount();
+    TopicView topic = metadata.view().topic(queue.topic);
+    return topic != null && topic.partitions() > queue.partitionCount;
   }
 
   private long nextTime(PartitionQueue queue, long now) {

@@ -45,10 +45,13 @@ final class PartitionQueue {
   /** Keyless records move to another partition after at most this many batches. */
   private static final int MAX_STICKY_BATCHES = 16;
 
-  private final String topic;
-  private final ByteString topicId;
-  private final int partition;
-  private final int partitionCount;
+  final String topic;
+  final ByteString topicId;
+  final int partition;
+
+  /** The partition count with which records are routed to this queue. */
+  final int partitionCount;
+
   private final ProducerConfig config;
   private final MemoryBudget budget;
   private final int batchBytes;
@@ -98,23 +101,6 @@ final class PartitionQueue {
     this.openMillis = Math.max(MAX_OPEN_MILLIS, config.linger().toMillis());
   }
 
-  String topic() {
-    return topic;
-  }
-
-  ByteString topicId() {
-    return topicId;
-  }
-
-  int partition() {
-    return partition;
-  }
-
-  /** Returns the partition count with which records are routed to this queue. */
-  int partitionCount() {
-    return partitionCount;
-  }
-
   /**
    * Copies a record into the open batch or a new one.
    *
@@ -137,8 +123,8 @@ final class PartitionQueue {
     }
     long timestamp = record.timestampMillis() == null ? nowMillis : record.timestampMillis();
     // When the buffer is nearly full, take no record for a partition that has stalled or has
-    // several
-    // unsent batches. A fast producer could otherwise fill the buffer before a stall is detected.
+    // several unsent batches. A fast producer could otherwise fill the buffer before a stall is
+    // detected.
     if (!force && (stalled || batches.size() > 1) && budget.isNearlyFull()) {
       return AppendResult.NO_MEMORY;
     }

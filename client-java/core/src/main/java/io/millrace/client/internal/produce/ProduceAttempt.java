@@ -23,12 +23,12 @@ final class ProduceAttempt implements ResponseHandler<ProduceResponse> {
 
   @Override
   public void onResponse(ProduceResponse response, ByteBuf payload) {
-    complete(() -> sender.outcomes().onResponse(this, response));
+    complete(() -> sender.outcomes.onResponse(this, response));
   }
 
   @Override
   public void onFailure(MillraceException failure) {
-    complete(() -> sender.outcomes().onFailure(this, failure));
+    complete(() -> sender.outcomes.onFailure(this, failure));
   }
 
   /** A send must end within its delivery timeout, however slow the network is. */
@@ -40,7 +40,7 @@ final class ProduceAttempt implements ResponseHandler<ProduceResponse> {
   private void complete(Runnable outcome) {
     sender.post(
         () -> {
-          sender.requests().completed(this);
+          sender.requests.completed(this);
           outcome.run();
         });
   }

@@ -107,9 +107,9 @@ final class ProduceRequests {
       payload[i] = requireNonNull(batch.built).duplicate();
       request.addBatches(
           ProduceBatch.newBuilder()
-              .setTopicId(batch.queue.topicId())
-              .setPartition(batch.queue.partition())
-              .setPartitionCount(batch.queue.partitionCount())
+              .setTopicId(batch.queue.topicId)
+              .setPartition(batch.queue.partition)
+              .setPartitionCount(batch.queue.partitionCount)
               .setSize(batch.bytes())
               .setCrc(BatchHeader.crc(batch.built, 0))
               .setResume(state.resumes(batch)));

@@ -150,10 +150,10 @@ final class ProducerBatch {
     List<TopicRoute.Waiting> records = new ArrayList<>();
     for (RecordView view : decode()) {
       int i = records.size();
-      Integer partition = pinned.get(i) ? queue.partition() : null;
+      Integer partition = pinned.get(i) ? queue.partition : null;
       var record =
           new ProducerRecord<>(
-              queue.topic(), partition, view.key(), view.value(), view.headers(), view.timestamp());
+              queue.topic, partition, view.key(), view.value(), view.headers(), view.timestamp());
       long memoryBytes = i == futures.size() - 1 ? reservedBytes : 0;
       records.add(new TopicRoute.Waiting(record, futures.get(i), memoryBytes, sinceNanos));
     }
@@ -184,8 +184,8 @@ final class ProducerBatch {
   }
 
   void complete(long baseOffset, long term, FsyncPolicy fsync, boolean duplicate) {
-    String topic = queue.topic();
-    int partition = queue.partition();
+    String topic = queue.topic;
+    int partition = queue.partition;
     finish(
         (future, i) ->
             future.complete(

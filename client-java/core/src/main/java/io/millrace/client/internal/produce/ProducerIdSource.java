@@ -19,19 +19,16 @@ final class ProducerIdSource {
   private final Sender sender;
   private final MetadataCache metadata;
   private final Backoff backoff;
-  private final long requestTimeoutMillis;
   private long id = SequenceState.NO_PRODUCER_ID;
   private boolean inFlight;
   private int failures;
   private long notBeforeNanos;
   private String failure = "";
 
-  ProducerIdSource(
-      Sender sender, MetadataCache metadata, Backoff backoff, long requestTimeoutMillis) {
+  ProducerIdSource(Sender sender, MetadataCache metadata, Backoff backoff) {
     this.sender = sender;
     this.metadata = metadata;
     this.backoff = backoff;
-    this.requestTimeoutMillis = requestTimeoutMillis;
   }
 
   /** Returns the id, or NO_PRODUCER_ID. */
@@ -64,7 +61,7 @@ final class ProducerIdSource {
         .requests()
         .toAnyBroker(
             Api.INIT_PRODUCER_ID,
-            Deadline.after(requestTimeoutMillis),
+            Deadline.after(sender.config.requestTimeout().toMillis()),
             context -> request.setContext(context).build(),
             InitProducerIdResponse::getProducerId)
         .whenComplete((fresh, error) -> sender.post(() -> onResult(fresh, error)));
@@ -81,7 +78,7 @@ final class ProducerIdSource {
       notBeforeNanos = Ticks.now() + backoff.nanos(failures++);
       failure = "no producer id: " + error.getMessage();
       if (error instanceof MillraceException e && RequestDriver.isPermanent(e)) {
-        sender.scheduler().failUnsent(e);
+        sender.scheduler.failUnsent(e);
       }
     }
   }

@@ -81,7 +81,7 @@ public final class ProducerImpl<K, V> implements Producer<K, V> {
       serialized = Serdes.serialize((ProducerRecord<K, V>) record, keySerde, valueSerde);
       return appendWithin(serialized, maxBlockMillis);
     } catch (RuntimeException e) {
-      sender.failures().add(record.topic(), 1, e);
+      sender.failures.add(record.topic(), 1, e);
       if (serialized != null && e instanceof MillraceException) {
         return CompletableFuture.failedFuture(e);
       }
@@ -130,7 +130,7 @@ public final class ProducerImpl<K, V> implements Producer<K, V> {
     }
     CompletableFuture<RecordMetadata> future = context.callbacks().newFuture();
     try {
-      sender.appender().append(record, future);
+      sender.appender.append(record, future);
     } catch (Error e) {
       context.fatal(e); // The open batch may be half written.
       throw e;
@@ -145,7 +145,7 @@ public final class ProducerImpl<K, V> implements Producer<K, V> {
     } catch (InterruptedException e) {
       Thread.currentThread().interrupt();
     }
-    sender.failures().onFlush();
+    sender.failures.onFlush();
   }
 
   /** Sends the buffered records without lingering, and does not wait for them. */
@@ -213,7 +213,7 @@ public final class ProducerImpl<K, V> implements Producer<K, V> {
     } catch (InterruptedException e) {
       interrupted = true;
     }
-    sender.failures().logCounts();
+    sender.failures.logCounts();
     closeDone.countDown();
     onClose.accept(this);
     if (interrupted) {

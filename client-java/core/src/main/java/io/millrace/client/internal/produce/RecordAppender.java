@@ -41,17 +41,12 @@ final class RecordAppender {
   private final Map<String, TopicRoute> routes;
   private final Sender sender;
 
-  RecordAppender(
-      ProducerConfig config,
-      MemoryBudget budget,
-      ClientContext context,
-      Map<String, TopicRoute> routes,
-      Sender sender) {
-    this.config = config;
-    this.budget = budget;
+  RecordAppender(Sender sender, ClientContext context) {
+    this.config = sender.config;
+    this.budget = sender.budget;
     this.metadata = context.metadata();
     this.callbacks = context.callbacks();
-    this.routes = routes;
+    this.routes = sender.routes;
     this.sender = sender;
   }
 
@@ -82,7 +77,7 @@ final class RecordAppender {
       if (resolved != null
           && record.partition() != null
           && record.partition() >= resolved.queues().length) {
-        route.suspend(sender::register); // The topic may have grown.
+        route.suspend(); // The topic may have grown.
         resolved = null;
       }
       boolean done =
@@ -131,8 +126,7 @@ final class RecordAppender {
         routes.computeIfAbsent(
             topic,
             name -> {
-              TopicRoute fresh =
-                  new TopicRoute(name, sender.transaction(), sender::isFinished, sender::register);
+              TopicRoute fresh = new TopicRoute(name, sender);
               // Register before other threads can use the route, so that their flush finds it.
               sender.register(fresh);
               return fresh;
@@ -152,14 +146,14 @@ final class RecordAppender {
     // The topic may never be created, and the others need the space.
     long waitingBytes = route.waitingBytes();
     if (waitingBytes > 0 && waitingBytes >= budget.limit() - budget.used()) {
-      if (callbacks.onCallbackThread() && metadata.reportedUnknownNanos(route.topic()) >= 0) {
+      if (callbacks.onCallbackThread() && metadata.reportedUnknownNanos(route.topic) >= 0) {
         // A callback that waited here would delay the results of all other topics.
         throw new UnknownTopicException(
-            route.topic(),
+            route.topic,
             "topic '%s' does not exist, and %d bytes already wait for it; check the name or create the topic"
-                .formatted(route.topic(), waitingBytes));
+                .formatted(route.topic, waitingBytes));
       }
-      throw bufferFull("check that the brokers are up and have topic '" + route.topic() + "'");
+      throw bufferFull("check that the brokers are up and have topic '" + route.topic + "'");
     }
     if (!budget.tryReserve(memory)) {
       throw bufferFull();
@@ -187,7 +181,7 @@ final class RecordAppender {
           true);
       budget.release(waiting.memoryBytes());
     } catch (MillraceException e) {
-      sender.outcomes().failWaiting(waiting, budget, e);
+      sender.outcomes.failWaiting(waiting, e);
     }
   }
 

@@ -4,7 +4,6 @@ import static java.util.Objects.requireNonNull;
 
 import io.millrace.client.errors.DeliveryTimeoutException;
 import io.millrace.client.errors.UnknownTopicException;
-import io.millrace.client.internal.ClientContext;
 import io.millrace.client.internal.metadata.ClusterView;
 import io.millrace.client.internal.metadata.MetadataCache;
 import io.millrace.client.internal.metadata.TopicView;
@@ -42,11 +41,9 @@ final class RouteResolver {
 
   private final ProducerConfig config;
   private final MetadataCache metadata;
-  private final MemoryBudget budget;
   private final Map<String, TopicRoute> routes;
   private final Sender sender;
   private final BatchOutcomes outcomes;
-  private final RecordAppender appender;
   private final List<TopicRoute> unresolved = new ArrayList<>();
 
   /** The metadata used for the last check of all routes. */
@@ -55,19 +52,12 @@ final class RouteResolver {
   /** True if a queue has become active since the last check. */
   private boolean checkActive;
 
-  RouteResolver(
-      ClientContext context,
-      ProducerConfig config,
-      MemoryBudget budget,
-      Map<String, TopicRoute> routes,
-      Sender sender) {
-    this.config = config;
-    this.metadata = context.metadata();
-    this.budget = budget;
-    this.routes = routes;
+  RouteResolver(Sender sender, MetadataCache metadata) {
+    this.config = sender.config;
+    this.metadata = metadata;
+    this.routes = sender.routes;
     this.sender = sender;
-    this.outcomes = sender.outcomes();
-    this.appender = sender.appender();
+    this.outcomes = sender.outcomes;
   }
 
   void add(TopicRoute route) {
@@ -105,26 +95,25 @@ final class RouteResolver {
 
   /** Returns false if a route without queues has to wait longer. */
   private boolean tryOpen(TopicRoute route, long now) {
-    TopicView view = metadata.view().topic(route.topic());
+    TopicView view = metadata.view().topic(route.topic);
     if (view != null && view.partitions() > 0) {
-      open(route, view);
+      route.resolve(view);
       return true;
     }
     long since = route.oldestNanos();
-    MillraceException error =
-        since == Ticks.NEVER ? null : metadata.topicError(route.topic(), since);
+    MillraceException error = since == Ticks.NEVER ? null : metadata.topicError(route.topic, since);
     if (error instanceof UnknownTopicException) {
       expireMissing(route, now, error);
     } else if (error != null) {
-      routes.remove(route.topic(), route);
-      outcomes.failAll(route, budget, outcome -> error);
+      routes.remove(route.topic, route);
+      outcomes.failAll(route, outcome -> error);
       return true;
     }
-    metadata.track(route.topic());
+    metadata.track(route.topic);
     logLongWait(route, now, error);
     expire(route, now);
-    if (metadata.reportedUnknownNanos(route.topic()) >= 0 && route.retireIfEmpty()) {
-      fail(route, "topic '" + route.topic() + "' does not exist");
+    if (metadata.reportedUnknownNanos(route.topic) >= 0 && route.retireIfEmpty()) {
+      fail(route, "topic '" + route.topic + "' does not exist");
       return true;
     }
     return false;
@@ -139,7 +128,7 @@ final class RouteResolver {
       route.missingSinceNanos = now;
       // Wake the sends that wait for buffer space. One that a callback has made to this topic now
       // fails, because its wait would delay the results of all other topics.
-      budget.wakeWaiters();
+      sender.budget.wakeWaiters();
     }
     long timeout = config.deliveryTimeout().toNanos();
     long maxBlock =
@@ -147,9 +136,7 @@ final class RouteResolver {
     if (now - route.missingSinceNanos >= maxBlock) {
       timeout = Math.min(timeout, maxBlock);
     }
-    route
-        .waitingSinceBefore(now - timeout)
-        .forEach(late -> outcomes.failWaiting(late, budget, error));
+    route.waitingSinceBefore(now - timeout).forEach(late -> outcomes.failWaiting(late, error));
   }
 
   private void logLongWait(TopicRoute route, long now, @Nullable MillraceException errorOrNull) {
@@ -157,16 +144,8 @@ final class RouteResolver {
       route.waitLogged = true;
       String reason =
           errorOrNull == null ? "brokers: " + metadata.failures() : errorOrNull.getMessage();
-      LOG.warn("Records are waiting for topic '{}'; {}", route.topic(), reason);
+      LOG.warn("Records are waiting for topic '{}'; {}", route.topic, reason);
     }
-  }
-
-  private void open(TopicRoute route, TopicView view) {
-    route.resolve(
-        view,
-        config,
-        budget,
-        (resolved, waiting) -> appender.appendWaiting(route, resolved, waiting));
   }
 
   /** Returns false if a suspended route has to wait longer. */
@@ -180,9 +159,9 @@ final class RouteResolver {
 
   private boolean resumeQueues(TopicRoute route) {
     boolean refreshed = metadata.isRefreshedSince(route.suspendedNanos());
-    TopicView view = metadata.view().topic(route.topic());
+    TopicView view = metadata.view().topic(route.topic);
     PartitionQueue[] queues = route.queues();
-    if (view == null || !view.id().equals(queues[0].topicId())) {
+    if (view == null || !view.id().equals(queues[0].topicId)) {
       if (sender.transaction() == null) {
         leaveDeletedTopic(route);
       } else {
@@ -195,11 +174,11 @@ final class RouteResolver {
         return false;
       }
       // The new queues start at sequence 0, so they need an unused producer id.
-      sender.producerId().invalidate(sender.producerId().get());
+      sender.producerId.invalidate(sender.producerId.get());
     } else if (!refreshed) {
       return false;
     }
-    open(route, view);
+    route.resolve(view);
     return true;
   }
 
@@ -208,8 +187,8 @@ final class RouteResolver {
     for (TopicRoute.Waiting late : route.waitingSinceBefore(now - timeout)) {
       String message =
           "no metadata for topic '%s' within %s ms; brokers: %s"
-              .formatted(route.topic(), config.deliveryTimeout().toMillis(), metadata.failures());
-      outcomes.failWaiting(late, budget, new DeliveryTimeoutException(false, message));
+              .formatted(route.topic, config.deliveryTimeout().toMillis(), metadata.failures());
+      outcomes.failWaiting(late, new DeliveryTimeoutException(false, message));
     }
   }
 
@@ -232,22 +211,22 @@ final class RouteResolver {
       checkedView = view;
       // Include idle routes, which would otherwise leak.
       for (TopicRoute route : routes.values()) {
-        TopicView topic = view.topic(route.topic());
+        TopicView topic = view.topic(route.topic);
         if (route.resolved() != null && topic == null) {
           onDeleted(route);
         } else if (topic != null && route.isOutdatedBy(topic)) {
-          route.suspend(sender::register);
+          route.suspend();
         }
       }
     }
     for (PartitionQueue queue : active) {
-      TopicRoute route = routes.get(queue.topic());
+      TopicRoute route = routes.get(queue.topic);
       TopicRoute.Resolved resolved = route == null ? null : route.resolved();
-      if (resolved == null || !resolved.view().id().equals(queue.topicId())) {
+      if (resolved == null || !resolved.view().id().equals(queue.topicId)) {
         continue;
       }
-      TopicView topic = view.topic(queue.topic());
-      if (topic != null && !topic.id().equals(queue.topicId())) {
+      TopicView topic = view.topic(queue.topic);
+      if (topic != null && !topic.id().equals(queue.topicId)) {
         onDeleted(requireNonNull(route));
       }
     }
@@ -255,15 +234,15 @@ final class RouteResolver {
 
   private void onDeleted(TopicRoute route) {
     if (sender.transaction() == null) {
-      route.suspend(sender::register);
+      route.suspend();
     } else {
-      fail(route, "topic '" + route.topic() + "' was deleted");
+      fail(route, "topic '" + route.topic + "' was deleted");
     }
   }
 
   /** Fails the batches that a deleted topic may have stored, and makes the others wait again. */
   private void leaveDeletedTopic(TopicRoute route) {
-    var error = unknownTopic(route, "topic '" + route.topic() + "' was deleted", Outcome.UNKNOWN);
+    var error = unknownTopic(route, "topic '" + route.topic + "' was deleted", Outcome.UNKNOWN);
     for (PartitionQueue queue : route.queues()) {
       queue.state.waitingSinceBefore(Ticks.NEVER).stream()
           .filter(batch -> batch.maybeStored)
@@ -275,15 +254,15 @@ final class RouteResolver {
   }
 
   private void fail(TopicRoute route, String message) {
-    routes.remove(route.topic(), route);
-    outcomes.failAll(route, budget, outcome -> unknownTopic(route, message, outcome));
+    routes.remove(route.topic, route);
+    outcomes.failAll(route, outcome -> unknownTopic(route, message, outcome));
   }
 
   private MillraceException unknownTopic(TopicRoute route, String message, Outcome outcome) {
-    boolean recreated = metadata.view().topic(route.topic()) != null;
+    boolean recreated = metadata.view().topic(route.topic) != null;
     return new UnknownTopicException(
         ErrorCode.UNKNOWN_TOPIC,
-        route.topic(),
+        route.topic,
         recreated ? message + " and created again" : message,
         outcome,
         recreated);

@@ -33,23 +33,24 @@ final class Sender implements Runnable {
   /** Interval between metadata refreshes while a topic or leader is missing. */
   private static final long METADATA_RETRY_NANOS = TimeUnit.MILLISECONDS.toNanos(100);
 
+  final ProducerConfig config;
+  final MemoryBudget budget;
+  final FailureLog failures;
+  final Map<String, TopicRoute> routes;
+  final RecordAppender appender;
+  final BatchOutcomes outcomes;
+  final ProducerIdSource producerId;
+  final ProduceRequests requests;
+  final BatchScheduler scheduler;
+
   private final ClientContext context;
   private final MetadataCache metadata;
-  private final MemoryBudget budget;
-  private final FailureLog failures;
-  private final Map<String, TopicRoute> routes;
   private final long deliveryTimeoutNanos;
-  private final BatchOutcomes outcomes;
-  private final ProducerIdSource producerId;
-  private final ProduceRequests requests;
-  private final BatchScheduler scheduler;
   private final RouteResolver topics;
-  private final RecordAppender appender;
   private final Thread thread;
 
   private final ConcurrentLinkedQueue<Runnable> events = new ConcurrentLinkedQueue<>();
   private final ConcurrentLinkedQueue<PartitionQueue> newQueues = new ConcurrentLinkedQueue<>();
-  private final ConcurrentLinkedQueue<TopicRoute> newRoutes = new ConcurrentLinkedQueue<>();
   private final AtomicBoolean woken = new AtomicBoolean();
   private volatile long sleepsUntilNanos = Ticks.NEVER;
 
@@ -75,6 +76,7 @@ final class Sender implements Runnable {
       Map<String, TopicRoute> routes,
       String name) {
     this.context = context;
+    this.config = config;
     this.metadata = context.metadata();
     this.budget = budget;
     this.failures = new FailureLog(context);
@@ -82,43 +84,18 @@ final class Sender implements Runnable {
     this.deliveryTimeoutNanos = config.deliveryTimeout().toNanos();
     Backoff backoff =
         new Backoff(config.retryBackoff().toMillis(), config.retryBackoffMax().toMillis());
-    this.outcomes = new BatchOutcomes(this, metadata, backoff, config.deliveryTimeout().toMillis());
-    this.producerId =
-        new ProducerIdSource(this, metadata, backoff, config.requestTimeout().toMillis());
+    this.outcomes = new BatchOutcomes(this, metadata, backoff);
+    this.producerId = new ProducerIdSource(this, metadata, backoff);
     this.requests = new ProduceRequests(this, context, config);
     this.scheduler = new BatchScheduler(context, config, outcomes, requests, producerId);
-    this.appender = new RecordAppender(config, budget, context, routes, this);
-    this.topics = new RouteResolver(context, config, budget, routes, this);
+    this.appender = new RecordAppender(this, context);
+    this.topics = new RouteResolver(this, metadata);
     this.thread = new Thread(this, name);
     thread.setDaemon(true);
   }
 
   void start() {
     thread.start();
-  }
-
-  RecordAppender appender() {
-    return appender;
-  }
-
-  BatchOutcomes outcomes() {
-    return outcomes;
-  }
-
-  FailureLog failures() {
-    return failures;
-  }
-
-  ProduceRequests requests() {
-    return requests;
-  }
-
-  BatchScheduler scheduler() {
-    return scheduler;
-  }
-
-  ProducerIdSource producerId() {
-    return producerId;
   }
 
   ClientClosedException closedError() {
@@ -153,8 +130,7 @@ final class Sender implements Runnable {
 
   /** Adds a route that needs to be resolved. */
   void register(TopicRoute route) {
-    newRoutes.add(route);
-    wake();
+    post(() -> topics.add(route));
   }
 
   /** Wakes the sender if it would sleep past the given time. */
@@ -186,7 +162,7 @@ final class Sender implements Runnable {
   /** Retires all routes and fails their records, so that the next transaction gets new ones. */
   void endTransaction(MillraceException reason) {
     List<TopicRoute> ended = List.copyOf(routes.values());
-    post(() -> ended.forEach(route -> outcomes.failAll(route, budget, outcome -> reason)));
+    post(() -> ended.forEach(route -> outcomes.failAll(route, outcome -> reason)));
     if (!finished) { // An exiting sender may miss the event, and then needs to find the routes.
       routes.clear();
     }
@@ -242,9 +218,6 @@ final class Sender implements Runnable {
   /** Does all work that is due and returns the time of the next step. */
   private long step() {
     runEvents();
-    for (TopicRoute route = newRoutes.poll(); route != null; route = newRoutes.poll()) {
-      topics.add(route);
-    }
     long now = Ticks.now();
     topics.resolve(now);
     for (PartitionQueue queue = newQueues.poll(); queue != null; queue = newQueues.poll()) {
@@ -298,8 +271,8 @@ final class Sender implements Runnable {
     FatalErrorHandler errors = context.errors();
     errors.run(this::runEvents);
     for (TopicRoute route : List.copyOf(routes.values())) {
-      String message = "the producer was closed while sending to topic '" + route.topic() + "'";
-      outcomes.failAll(route, budget, outcome -> errors.closedError(message, outcome));
+      String message = "the producer was closed while sending to topic '" + route.topic + "'";
+      outcomes.failAll(route, outcome -> errors.closedError(message, outcome));
     }
     flushes.forEach(ticket -> ticket.completed().countDown());
   }

@@ -17,9 +17,6 @@ import java.util.Comparator;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ThreadLocalRandom;
-import java.util.function.BiConsumer;
-import java.util.function.BooleanSupplier;
-import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -66,10 +63,9 @@ final class TopicRoute {
       long memoryBytes,
       long sinceNanos) {}
 
-  private final String topic;
+  final String topic;
   private final @Nullable TransactionRef transaction;
-  private final BooleanSupplier finished;
-  private final Consumer<PartitionQueue> onActive;
+  private final Sender sender;
 
   @GuardedBy("this")
   private final ArrayDeque<Waiting> waiting = new ArrayDeque<>();
@@ -93,24 +89,11 @@ final class TopicRoute {
   /** Whether the current wait for the topic has been logged. Sender thread only. */
   boolean waitLogged;
 
-  /**
-   * @param transaction the transaction of all records, or null
-   * @param finished true once the sender has started to exit
-   * @param onActive called when an idle partition queue receives a batch
-   */
-  TopicRoute(
-      String topic,
-      @Nullable TransactionRef transaction,
-      BooleanSupplier finished,
-      Consumer<PartitionQueue> onActive) {
+  /** Creates a route whose records all belong to the sender's current transaction, if any. */
+  TopicRoute(String topic, Sender sender) {
     this.topic = topic;
-    this.transaction = transaction;
-    this.finished = finished;
-    this.onActive = onActive;
-  }
-
-  String topic() {
-    return topic;
+    this.transaction = sender.transaction();
+    this.sender = sender;
   }
 
   /** Sender thread only. */
@@ -145,7 +128,7 @@ final class TopicRoute {
   /** Adds a record whose memory is reserved. Returns false if the route is resolved or retired. */
   synchronized boolean enqueue(Waiting record) {
     // Checked under the lock, so an exiting sender either sees the record or causes its rejection.
-    if (retired || resolved != null || finished.getAsBoolean()) {
+    if (retired || resolved != null || sender.isFinished()) {
       return false;
     }
     waiting.addLast(record);
@@ -157,12 +140,12 @@ final class TopicRoute {
     return waitingBytes;
   }
 
-  /** Makes new records wait, and passes the route to {@code toResolve} unless they already do. */
-  synchronized void suspend(Consumer<TopicRoute> toResolve) {
+  /** Makes new records wait, and has the sender resolve the route, unless they already do. */
+  synchronized void suspend() {
     if (resolved != null) {
       resolved = null;
       suspendedNanos = Ticks.now();
-      toResolve.accept(this);
+      sender.register(this);
     }
   }
 
@@ -184,23 +167,19 @@ final class TopicRoute {
    * Creates the partition queues, or replaces them if they are outdated. Waiting records are
    * appended before other threads can see the queues, which preserves their order.
    */
-  synchronized void resolve(
-      TopicView view,
-      ProducerConfig config,
-      MemoryBudget budget,
-      BiConsumer<Resolved, Waiting> append) {
+  synchronized void resolve(TopicView view) {
     if (isOutdatedBy(view)) {
       int[] sequences =
           Arrays.stream(queues).mapToInt(q -> q.state.firstUnstoredSequence()).toArray();
       unpackQueues();
-      createQueues(view, config, budget);
+      createQueues(view);
       if (transaction != null) {
         joinTransaction(sequences);
       }
     }
     Resolved resolving = new Resolved(view, queues);
     while (!waiting.isEmpty()) {
-      append.accept(resolving, waiting.peekFirst());
+      sender.appender.appendWaiting(this, resolving, waiting.peekFirst());
       waitingBytes -= waiting.removeFirst().memoryBytes();
     }
     missingSinceNanos = Ticks.NEVER;
@@ -244,7 +223,8 @@ final class TopicRoute {
   }
 
   @GuardedBy("this")
-  private void createQueues(TopicView view, ProducerConfig config, MemoryBudget budget) {
+  private void createQueues(TopicView view) {
+    ProducerConfig config = sender.config;
     int batchBytes = config.batchBytes();
     if (view.maxRecordBytes() > 0) {
       long maxBytes = (long) view.maxRecordBytes() + BatchValidator.OVERHEAD_BYTES;
@@ -256,7 +236,14 @@ final class TopicRoute {
     for (int p = 0; p < queues.length; p++) {
       queues[p] =
           new PartitionQueue(
-              topic, view.id(), p, queues.length, batchBytes, config, budget, onActive);
+              topic,
+              view.id(),
+              p,
+              queues.length,
+              batchBytes,
+              config,
+              sender.budget,
+              sender::register);
     }
   }
 

@@ -52,9 +52,8 @@ class RecordAppenderTest {
 
       assertThatThrownBy(
               () ->
-                  sender
-                      .appender()
-                      .append(ProducerRecord.of("t", new byte[1]), new CompletableFuture<>()))
+                  sender.appender.append(
+                      ProducerRecord.of("t", new byte[1]), new CompletableFuture<>()))
           .isInstanceOf(ClientClosedException.class);
     }
   }

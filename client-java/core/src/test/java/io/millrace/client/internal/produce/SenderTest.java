@@ -72,7 +72,7 @@ class SenderTest {
 
   private CompletableFuture<RecordMetadata> send(String topic) {
     CompletableFuture<RecordMetadata> future = new CompletableFuture<>();
-    sender.appender().append(to(topic, 0, "v"), future);
+    sender.appender.append(to(topic, 0, "v"), future);
     return future;
   }
 
