@@ -21,7 +21,6 @@ import io.millrace.common.MillraceException;
 import io.millrace.protocol.message.GroupHeartbeatRequest;
 import io.millrace.protocol.message.GroupHeartbeatResponse;
 import io.millrace.protocol.message.HeartbeatKind;
-import io.netty.buffer.ByteBuf;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Locale;
@@ -121,17 +120,9 @@ final class CoordinatorClient {
     coordinator = address;
     Heartbeat heartbeat = membership.next();
     ResponseHandler<GroupHeartbeatResponse> handler =
-        new ResponseHandler<>() {
-          @Override
-          public void onResponse(GroupHeartbeatResponse response, ByteBuf payload) {
-            complete(address, () -> apply(heartbeat.number(), response));
-          }
-
-          @Override
-          public void onFailure(MillraceException error) {
-            complete(address, () -> handleError(error));
-          }
-        };
+        ResponseHandler.of(
+            (response, payload) -> complete(address, () -> apply(heartbeat.number(), response)),
+            error -> complete(address, () -> handleError(error)));
     GroupHeartbeatRequest.Builder request = toRequest(heartbeat);
     long timeout = request.getMaxWaitMillis() + RESPONSE_GRACE_MILLIS;
     request.setContext(metadata.context(timeout));

@@ -22,7 +22,6 @@ import io.millrace.common.Outcome;
 import io.millrace.common.TopicPartition;
 import io.millrace.protocol.message.ErrorInfo;
 import io.millrace.protocol.message.RequestContext;
-import io.netty.buffer.ByteBuf;
 import java.util.ArrayList;
 import java.util.Collection;
 import java.util.HashMap;
@@ -298,17 +297,7 @@ public final class RequestDriver {
       Consumer<R> onResponse,
       Consumer<MillraceException> onFailure) {
     ResponseHandler<R> handler =
-        new ResponseHandler<>() {
-          @Override
-          public void onResponse(R response, ByteBuf payload) {
-            onResponse.accept(response);
-          }
-
-          @Override
-          public void onFailure(MillraceException failure) {
-            onFailure.accept(failure);
-          }
-        };
+        ResponseHandler.of((response, payload) -> onResponse.accept(response), onFailure);
     Message header = request.apply(metadata.context(timeoutMillis));
     connections.send(address, broker, api, header, null, timeoutMillis, handler);
   }

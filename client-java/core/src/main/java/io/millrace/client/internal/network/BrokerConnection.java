@@ -36,6 +36,7 @@ import java.util.Map;
 import java.util.Queue;
 import java.util.Set;
 import java.util.concurrent.TimeUnit;
+import java.util.function.BiConsumer;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -65,7 +66,8 @@ final class BrokerConnection {
 
   /** Opens a channel that delivers frames to the handler. Tests supply one without a socket. */
   interface Connector {
-    Future<List<InetAddress>> resolve(String host, EventLoop loop);
+    /** Passes the IP addresses of a host, or else the failure, to a callback on the event loop. */
+    void resolve(String host, EventLoop loop, BiConsumer<List<InetAddress>, Throwable> callback);
 
     Future<Channel> connect(
         BrokerAddress address, InetAddress ip, EventLoop loop, ChannelHandler handler);
@@ -168,16 +170,16 @@ final class BrokerConnection {
     if (state == State.IDLE && Ticks.now() >= notBeforeNanos) {
       state = State.CONNECTING;
       unauthenticated = false;
-      Future<List<InetAddress>> lookup = connector.resolve(address.host(), loop);
-      lookup.addListener(done -> errors.run(() -> resolved(lookup)));
+      connector.resolve(
+          address.host(), loop, (ips, failure) -> errors.run(() -> resolved(ips, failure)));
     }
   }
 
-  private void resolved(Future<List<InetAddress>> lookup) {
-    if (!lookup.isSuccess()) {
-      onError(lookup.cause());
+  private void resolved(List<InetAddress> ips, @Nullable Throwable failure) {
+    if (failure != null) {
+      onError(failure);
     } else if (state != State.CLOSED) {
-      untried.addAll(lookup.getNow());
+      untried.addAll(ips);
       connectToNextAddress();
     }
   }
@@ -216,11 +218,32 @@ final class BrokerConnection {
 
   private <R extends Message> void sendHandshake(
       Api<R> api, Message header, HandshakeStep<R> next) {
+    ResponseHandler<R> handler =
+        ResponseHandler.of(
+            (response, payload) -> continueHandshake(next, response), this::handshakeFailed);
     var request =
-        new PendingRequest<>(
-            api, header, null, config.connectTimeoutMillis(), 0, new HandshakeHandler<>(next));
+        new PendingRequest<>(api, header, null, config.connectTimeoutMillis(), 0, handler);
     register(request);
     write(request);
+  }
+
+  private <R> void continueHandshake(HandshakeStep<R> next, R response) {
+    try {
+      next.accept(response);
+    } catch (ScramException | IllegalArgumentException e) {
+      authenticationFailed("the login failed: " + e.getMessage());
+    }
+  }
+
+  private void handshakeFailed(MillraceException failure) {
+    if (state != State.HANDSHAKING) {
+      return;
+    }
+    if (failure instanceof BrokerErrorException e && e.code() == ErrorCode.UNAUTHENTICATED) {
+      authenticationFailed(e.text());
+    } else {
+      disconnect("handshake failed: " + failure.getMessage());
+    }
   }
 
   private void onHello(HelloResponse hello) {
@@ -464,35 +487,6 @@ final class BrokerConnection {
 
   private interface HandshakeStep<R> {
     void accept(R response) throws ScramException;
-  }
-
-  private final class HandshakeHandler<R> implements ResponseHandler<R> {
-    private final HandshakeStep<R> next;
-
-    HandshakeHandler(HandshakeStep<R> next) {
-      this.next = next;
-    }
-
-    @Override
-    public void onResponse(R response, ByteBuf payload) {
-      try {
-        next.accept(response);
-      } catch (ScramException | IllegalArgumentException e) {
-        authenticationFailed("the login failed: " + e.getMessage());
-      }
-    }
-
-    @Override
-    public void onFailure(MillraceException failure) {
-      if (state != State.HANDSHAKING) {
-        return;
-      }
-      if (failure instanceof BrokerErrorException e && e.code() == ErrorCode.UNAUTHENTICATED) {
-        authenticationFailed(e.text());
-      } else {
-        disconnect("handshake failed: " + failure.getMessage());
-      }
-    }
   }
 
   /** Handles the events of one channel, and ignores them once that channel has been replaced. */

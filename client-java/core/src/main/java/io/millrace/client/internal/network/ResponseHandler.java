@@ -3,6 +3,8 @@ package io.millrace.client.internal.network;
 import io.millrace.client.internal.util.Ticks;
 import io.millrace.common.MillraceException;
 import io.netty.buffer.ByteBuf;
+import java.util.function.BiConsumer;
+import java.util.function.Consumer;
 
 /**
  * Receives the result of one request. Exactly one method is called, on the event loop or, after the
@@ -24,5 +26,21 @@ public interface ResponseHandler<R> {
    */
   default long deadlineNanos() {
     return Ticks.NEVER;
+  }
+
+  /** Returns a handler that passes each result to one of two functions. */
+  static <R> ResponseHandler<R> of(
+      BiConsumer<R, ByteBuf> onResponse, Consumer<MillraceException> onFailure) {
+    return new ResponseHandler<>() {
+      @Override
+      public void onResponse(R response, ByteBuf payload) {
+        onResponse.accept(response, payload);
+      }
+
+      @Override
+      public void onFailure(MillraceException failure) {
+        onFailure.accept(failure);
+      }
+    };
   }
 }

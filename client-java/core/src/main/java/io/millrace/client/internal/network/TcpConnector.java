@@ -18,6 +18,7 @@ import io.netty.util.concurrent.Future;
 import io.netty.util.concurrent.Promise;
 import java.net.InetAddress;
 import java.util.List;
+import java.util.function.BiConsumer;
 
 /** Opens TCP connections and installs the frame decoder. */
 final class TcpConnector implements BrokerConnection.Connector {
@@ -37,21 +38,10 @@ final class TcpConnector implements BrokerConnection.Connector {
   }
 
   @Override
-  public Future<List<InetAddress>> resolve(String host, EventLoop loop) {
-    Promise<List<InetAddress>> promise = loop.newPromise();
+  public void resolve(
+      String host, EventLoop loop, BiConsumer<List<InetAddress>, Throwable> callback) {
     // If the client has closed meanwhile, the loop rejects the result, which nobody needs.
-    resolver
-        .resolve(host)
-        .whenCompleteAsync(
-            (found, unknown) -> {
-              if (unknown == null) {
-                promise.setSuccess(found);
-              } else {
-                promise.setFailure(unknown);
-              }
-            },
-            loop);
-    return promise;
+    resolver.resolve(host).whenCompleteAsync(callback, loop);
   }
 
   @Override

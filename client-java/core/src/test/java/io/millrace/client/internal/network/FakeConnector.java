@@ -11,6 +11,7 @@ import java.net.InetAddress;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.function.BiConsumer;
 
 /** Gives every host name one IP address for each channel. A closed channel refuses connections. */
 final class FakeConnector implements BrokerConnection.Connector {
@@ -24,8 +25,9 @@ final class FakeConnector implements BrokerConnection.Connector {
   }
 
   @Override
-  public Future<List<InetAddress>> resolve(String host, EventLoop loop) {
-    return loop.newSucceededFuture(List.copyOf(channels.keySet()));
+  public void resolve(
+      String host, EventLoop loop, BiConsumer<List<InetAddress>, Throwable> callback) {
+    callback.accept(List.copyOf(channels.keySet()), null);
   }
 
   @Override
