@@ -150,17 +150,21 @@ public final class PollingConsumer<K, V> extends AbstractGroupMember<K, V>
 
   /** Deserializes records up to the first failure, and keeps the rest for the next round. */
   private void decodeNew(List<PendingRecord> batch, List<ConsumerRecord<K, V>> out) {
-    for (int i = 0; i < batch.size(); i++) {
-      try {
-        out.add(batch.get(i).decodeForPoll(decoder));
-      } catch (Exception | StackOverflowError e) {
-        Failure failure = Failure.classify(e, config.failurePolicy().classifier());
-        int index = i;
-        lock.run(() -> onDecoded(batch, index, failure));
-        return;
+    int sizeBefore = out.size();
+    Failure failure = decode(batch, out);
+    lock.run(() -> onDecoded(batch, out.size() - sizeBefore, failure));
+  }
+
+  /** Runs the serdes without the lock, and stops at the first failure. Returns that, or null. */
+  private @Nullable Failure decode(List<PendingRecord> records, List<ConsumerRecord<K, V>> out) {
+    try {
+      for (PendingRecord record : records) {
+        out.add(record.decodeForPoll(decoder));
       }
+      return null;
+    } catch (Exception | StackOverflowError e) {
+      return Failure.classify(e, config.failurePolicy().classifier());
     }
-    lock.run(() -> onDecoded(batch, batch.size(), null));
   }
 
   /** Handles a batch whose first records were decoded. The failure, if any, is that of the next. */
@@ -191,13 +195,8 @@ public final class PollingConsumer<K, V> extends AbstractGroupMember<K, V>
       if (next.isEmpty()) {
         return;
       }
-      try {
-        out.add(next.get(0).decode(decoder));
-        lock.run(() -> onScheduledDecoded(next, null));
-      } catch (Exception | StackOverflowError e) {
-        Failure failure = Failure.classify(e, config.failurePolicy().classifier());
-        lock.run(() -> onScheduledDecoded(next, failure));
-      }
+      Failure failure = decode(next, out);
+      lock.run(() -> onScheduledDecoded(next, failure));
     }
   }
 

@@ -69,11 +69,12 @@ public final class PendingRecord extends HeldRecord {
   }
 
   /**
-   * See {@link RecordDecoder#decodeForPoll}. Not for a record that has waited in its key's queue:
-   * that queue may still be filed under the array that the application would get.
+   * See {@link RecordDecoder#decodeForPoll}. A record that has waited in its key's queue is still
+   * copied, because that queue may be filed under the array that the application would get.
    */
   public <K, V> ConsumerRecord<K, V> decodeForPoll(RecordDecoder<K, V> decoder) throws IOException {
-    return remember(decoder.decodeForPoll(record, failures + 1));
+    boolean wasQueued = orderingKey != this;
+    return wasQueued ? decode(decoder) : remember(decoder.decodeForPoll(record, failures + 1));
   }
 
   private <K, V> ConsumerRecord<K, V> remember(ConsumerRecord<K, V> decoded) {
