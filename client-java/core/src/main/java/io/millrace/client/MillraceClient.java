@@ -481,12 +481,6 @@ public final class MillraceClient implements AutoCloseable {
     }
   }
 
-  /** Drops all connections without leaving any group, so that tests can simulate a crash. */
-  void abandon() {
-    context.connections().close();
-    context.requests().close();
-  }
-
   /** Visible for tests. */
   ClientContext context() {
     return context;

@@ -91,7 +91,7 @@ class ConsumerKeysTest extends ConsumerFixture {
     assertThat(consumer.stats().maxUnacknowledged()).isLessThanOrEqualTo(100);
     consumer.commit(Duration.ofMinutes(3));
     assertThat(committed("one", 0)).isZero();
-    first.abandon();
+    Records.crash(first);
 
     List<String> again = Collections.synchronizedList(new ArrayList<>());
     client.subscribe(config, record -> again.add(value(record)));

@@ -154,7 +154,7 @@ class ConsumerMembershipTest extends ConsumerFixture {
     Subscription second = dying.subscribe(config("t").build(), this::see);
     await().until(() -> second.assignment().size() == 3 && first.assignment().size() == 3);
     Set<TopicPartition> kept = first.assignment();
-    dying.abandon();
+    Records.crash(dying);
     await().until(() -> first.assignment().size() == 6);
     assertThat(first.assignment()).containsAll(kept);
     for (int p = 0; p < 6; p++) {

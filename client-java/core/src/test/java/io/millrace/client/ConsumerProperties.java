@@ -91,7 +91,7 @@ class ConsumerProperties {
         int until = random.nextInt(records);
         await().until(() -> handled.values().stream().mapToInt(List::size).sum() >= until);
         cluster.moveLeader(topic, random.nextInt(PARTITIONS), 1 + random.nextInt(3));
-        client.abandon();
+        Records.crash(client);
         new ManualClock(cluster, sender).advance(config.sessionTimeout());
       }
       assertThat(consumer.stats().maxUnacknowledged()).isLessThanOrEqualTo(prefetch);
@@ -141,7 +141,7 @@ class ConsumerProperties {
               });
       if (!last) {
         cluster.moveLeader(topic, random.nextInt(PARTITIONS), 1 + random.nextInt(3));
-        client.abandon();
+        Records.crash(client);
         new ManualClock(cluster, sender).advance(config.sessionTimeout());
       }
       assertThat(consumer.stats().maxUnacknowledged()).isLessThanOrEqualTo(prefetch);

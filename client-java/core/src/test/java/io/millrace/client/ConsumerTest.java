@@ -142,7 +142,7 @@ class ConsumerTest extends ConsumerFixture {
     MillraceClient dying = other();
     dying.subscribe(config("one").build(), this::see);
     await().until(() -> seen.size() == 3);
-    dying.abandon();
+    Records.crash(dying);
     cluster.script((broker, kind, request) -> Fault.NONE);
 
     client.subscribe(config("one").build(), this::see);
@@ -163,7 +163,7 @@ class ConsumerTest extends ConsumerFixture {
           stuck.await();
         });
     await().until(() -> seen.size() == 1);
-    dying.abandon();
+    Records.crash(dying);
     stuck.countDown();
     produce("one", 0, 3, 2);
 

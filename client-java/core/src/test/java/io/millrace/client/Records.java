@@ -93,4 +93,10 @@ public final class Records {
   public static List<String> values(List<ConsumerRecord<byte[], byte[]>> records) {
     return records.stream().map(r -> new String(r.value(), UTF_8)).toList();
   }
+
+  /** Drops all connections without leaving any group, as a crash would. */
+  static void crash(MillraceClient client) {
+    client.context().connections().close();
+    client.context().requests().close();
+  }
 }

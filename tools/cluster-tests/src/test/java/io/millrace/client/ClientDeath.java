@@ -6,6 +6,7 @@ public final class ClientDeath {
   private ClientDeath() {}
 
   public static void of(MillraceClient client) {
-    client.abandon();
+    client.context().connections().close();
+    client.context().requests().close();
   }
 }
