@@ -22,6 +22,7 @@ import io.millrace.client.errors.UnknownTopicException;
 import io.millrace.client.errors.UnreachableException;
 import io.millrace.client.fake.FakeCluster;
 import io.millrace.client.fake.Fault;
+import io.millrace.client.internal.util.Deadline;
 import io.millrace.client.producer.Producer;
 import io.millrace.client.producer.ProducerConfig;
 import io.millrace.client.producer.ProducerRecord;
@@ -43,7 +44,6 @@ import java.net.Socket;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
-import java.util.Map;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
 import org.junit.jupiter.api.AfterEach;
@@ -276,7 +276,11 @@ class ClientTest {
       Reader<byte[], byte[]> reader = client.reader();
       reader.assign(List.of(late));
       reader.seek(late, 0);
-      var lookup = client.context().offsets().lookUp(Map.of(late, OffsetSpec.latest()), 300);
+      var lookup =
+          client
+              .context()
+              .offsets()
+              .lookUp(List.of(late), OffsetSpec.latest(), Deadline.after(300));
       assertThat(failure(lookup).code()).isEqualTo(ErrorCode.NOT_READY);
 
       cluster.createTopic("late", 1);

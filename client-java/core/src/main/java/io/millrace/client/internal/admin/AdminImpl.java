@@ -38,7 +38,6 @@ import io.millrace.protocol.message.TopicChanges;
 import io.millrace.protocol.message.TopicInfo;
 import io.millrace.protocol.message.TopicSettings;
 import java.util.Collection;
-import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.CompletableFuture;
@@ -194,9 +193,8 @@ public final class AdminImpl implements Admin {
   public CompletableFuture<Map<TopicPartition, OffsetAndTime>> listOffsets(
       Collection<TopicPartition> partitions, OffsetSpec spec) {
     Checks.notNull("spec", spec);
-    Map<TopicPartition, OffsetSpec> specs = new LinkedHashMap<>();
-    Checks.notNull("partitions", partitions).forEach(partition -> specs.put(partition, spec));
-    return deliver(context.offsets().lookUp(specs, context.config().requestTimeoutMillis()));
+    Checks.notNull("partitions", partitions);
+    return deliver(context.offsets().lookUp(partitions, spec, context.newDeadline()));
   }
 
   @Override

@@ -97,7 +97,7 @@ final class Declarations {
             find.get()
                 .exceptionallyCompose(
                     failure ->
-                        switch (codeOf(failure)) {
+                        switch (Futures.codeOf(failure)) {
                           case UNKNOWN_TOPIC, UNKNOWN_QUEUE ->
                               create.get().exceptionallyCompose(Declarations::retryIfItExists);
                           default -> CompletableFuture.<T>failedFuture(failure);
@@ -106,15 +106,11 @@ final class Declarations {
 
   private static <T> CompletableFuture<T> retryIfItExists(Throwable failure) {
     return CompletableFuture.failedFuture(
-        switch (codeOf(failure)) {
+        switch (Futures.codeOf(failure)) {
           case TOPIC_EXISTS, QUEUE_EXISTS, IN_PROGRESS ->
               new MillraceException(ErrorCode.NOT_READY, Futures.unwrap(failure).getMessage());
           default -> failure;
         });
-  }
-
-  private static ErrorCode codeOf(Throwable failure) {
-    return Futures.unwrap(failure) instanceof MillraceException e ? e.code() : ErrorCode.NONE;
   }
 
   /** Compares the settings that the spec sets. More partitions or replicas are no difference. */

@@ -8,6 +8,7 @@ import io.millrace.client.admin.ClusterDescription;
 import io.millrace.client.admin.CommittedOffset;
 import io.millrace.client.admin.GroupAdmin;
 import io.millrace.client.internal.ClientContext;
+import io.millrace.client.internal.metadata.GroupFormats;
 import io.millrace.client.internal.metadata.PartitionCall;
 import io.millrace.client.internal.metadata.RequestDriver;
 import io.millrace.client.internal.network.Api;
@@ -20,13 +21,8 @@ import io.millrace.common.MillraceException;
 import io.millrace.common.TopicPartition;
 import io.millrace.protocol.message.AssignedPartition;
 import io.millrace.protocol.message.ClaimPartition;
-import io.millrace.protocol.message.ClaimRequest;
-import io.millrace.protocol.message.ClaimResponse;
 import io.millrace.protocol.message.ClaimResult;
 import io.millrace.protocol.message.CommitPartition;
-import io.millrace.protocol.message.CommitRequest;
-import io.millrace.protocol.message.CommitResponse;
-import io.millrace.protocol.message.CommitResult;
 import io.millrace.protocol.message.ErrorInfo;
 import io.millrace.protocol.message.GroupDeleteRequest;
 import io.millrace.protocol.message.GroupDeleteResponse;
@@ -225,13 +221,7 @@ public final class GroupAdminImpl implements GroupAdmin {
   /** Claims a partition without being a member. Completes on the event loop. */
   public CompletableFuture<ClaimResult> claim(
       String group, String member, TopicPartition partition, long epoch, Deadline deadline) {
-    var request = ClaimRequest.newBuilder().setGroup(group).setMember(member);
-    PartitionCall.Format<ClaimPartition, ?, ClaimResult> format =
-        new PartitionCall.Format<>(
-            Api.CLAIM,
-            (ctx, entries) -> request.clone().setContext(ctx).addAllPartitions(entries).build(),
-            ClaimResponse::getResultsList,
-            ClaimResult::getError);
+    var format = GroupFormats.claim(group, member, ClaimResult::getError);
     var entry = ClaimPartition.newBuilder().setEpoch(epoch).setStart(StartPolicy.START_EARLIEST);
     entry.setPartition(partition.partition());
     return requests.toLeader(format, partition, deadline, id -> entry.setTopicId(id).build());
@@ -245,13 +235,7 @@ public final class GroupAdminImpl implements GroupAdmin {
       Map<TopicPartition, Long> offsets,
       CommitPartition template,
       Deadline deadline) {
-    var request = CommitRequest.newBuilder().setGroup(group);
-    PartitionCall.Format<CommitPartition, ?, CommitResult> format =
-        new PartitionCall.Format<>(
-            Api.COMMIT,
-            (ctx, entries) -> request.clone().setContext(ctx).addAllPartitions(entries).build(),
-            CommitResponse::getResultsList,
-            CommitResult::getError);
+    var format = GroupFormats.commit(group, "");
     BiFunction<TopicPartition, ByteString, CommitPartition> entries =
         (partition, topicId) ->
             template.toBuilder()

@@ -16,10 +16,9 @@ import io.millrace.client.internal.handle.RecordDecoder;
 import io.millrace.client.internal.handle.Stall;
 import io.millrace.client.internal.handle.StallMonitor;
 import io.millrace.client.internal.util.Checks;
+import io.millrace.client.internal.util.Futures;
 import io.millrace.client.internal.util.SessionLock;
 import io.millrace.client.internal.util.StagedClose;
-import io.millrace.common.ErrorCode;
-import io.millrace.common.MillraceException;
 import io.millrace.common.TopicPartition;
 import java.util.Collection;
 import java.util.HashMap;
@@ -27,7 +26,6 @@ import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.Set;
-import java.util.concurrent.ExecutionException;
 import java.util.stream.Stream;
 
 /** Implements the {@link GroupMember} operations that do not depend on the delivery style. */
@@ -150,21 +148,10 @@ public abstract class AbstractGroupMember<K, V> implements GroupMember, Dispatch
       Collection<TopicPartition> partitions, OffsetSpec target) {
     Checks.notNull("target", target);
     lock.run(() -> session.checkAssigned(partitions));
-    Map<TopicPartition, OffsetSpec> specs = new HashMap<>();
-    partitions.forEach(partition -> specs.put(partition, target));
+    var lookup = context.offsets().lookUp(partitions, target, context.newDeadline());
     Map<TopicPartition, Long> offsets = new HashMap<>();
-    try {
-      context
-          .offsets()
-          .lookUp(specs, context.config().requestTimeoutMillis())
-          .get()
-          .forEach((partition, found) -> offsets.put(partition, found.offset()));
-    } catch (ExecutionException e) {
-      throw e.getCause() instanceof MillraceException error ? error : new IllegalStateException(e);
-    } catch (InterruptedException e) {
-      Thread.currentThread().interrupt();
-      throw new MillraceException(ErrorCode.INTERRUPTED, "interrupted before the seek");
-    }
+    Futures.await(lookup, "interrupted before the seek")
+        .forEach((partition, found) -> offsets.put(partition, found.offset()));
     lock.run(() -> session.seek(offsets));
     return Map.copyOf(offsets);
   }

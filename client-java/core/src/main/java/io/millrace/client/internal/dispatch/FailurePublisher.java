@@ -16,7 +16,6 @@ import io.millrace.client.producer.ProducerRecord;
 import io.millrace.client.producer.RecordMetadata;
 import io.millrace.common.Compression;
 import io.millrace.common.ErrorCode;
-import io.millrace.common.MillraceException;
 import java.time.Duration;
 import java.util.Map;
 import java.util.concurrent.CompletableFuture;
@@ -106,7 +105,7 @@ public final class FailurePublisher {
         .describeTopic(topic)
         .exceptionallyCompose(
             error ->
-                hasCode(error, ErrorCode.UNKNOWN_TOPIC)
+                Futures.codeOf(error) == ErrorCode.UNKNOWN_TOPIC
                     ? create(topic, originTopic)
                     : CompletableFuture.failedFuture(error));
   }
@@ -118,9 +117,10 @@ public final class FailurePublisher {
         // Another member may be creating the same topic.
         .exceptionallyCompose(
             error ->
-                hasCode(error, ErrorCode.TOPIC_EXISTS) || hasCode(error, ErrorCode.IN_PROGRESS)
-                    ? CompletableFuture.completedFuture(null)
-                    : CompletableFuture.failedFuture(error));
+                switch (Futures.codeOf(error)) {
+                  case TOPIC_EXISTS, IN_PROGRESS -> CompletableFuture.completedFuture(null);
+                  default -> CompletableFuture.failedFuture(error);
+                });
   }
 
   /**
@@ -136,10 +136,6 @@ public final class FailurePublisher {
         .retention(Duration.ZERO)
         .retentionBytes(0)
         .build();
-  }
-
-  private static boolean hasCode(Throwable error, ErrorCode code) {
-    return Futures.unwrap(error) instanceof MillraceException e && e.code() == code;
   }
 
   /** Fails the copies in flight. Their records are not acknowledged. */

@@ -19,7 +19,6 @@ import io.millrace.common.MillraceException;
 import io.millrace.common.TopicPartition;
 import io.millrace.protocol.message.FetchRequest;
 import io.millrace.protocol.message.FetchResponse;
-import io.netty.buffer.ByteBuf;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
@@ -113,19 +112,15 @@ final class FetchSender {
     FetchRequest request =
         fetch.request().toBuilder().setContext(metadata.context(timeout)).build();
     ResponseHandler<FetchResponse> callback =
-        new ResponseHandler<>() {
-          @Override
-          public void onResponse(FetchResponse response, ByteBuf payload) {
-            responses.onResponse(fetch, response, payload);
-            send();
-          }
-
-          @Override
-          public void onFailure(MillraceException failure) {
-            responses.onFailure(fetch, failure);
-            send();
-          }
-        };
+        ResponseHandler.of(
+            (response, payload) -> {
+              responses.onResponse(fetch, response, payload);
+              send();
+            },
+            failure -> {
+              responses.onFailure(fetch, failure);
+              send();
+            });
     context
         .connections()
         .send(address, fetch.broker(), Api.FETCH, request, null, timeout, callback);
@@ -231,7 +226,7 @@ final class FetchSender {
   private void lookUp(Map<TopicPartition, Lookup> lookups) {
     Map<TopicPartition, OffsetSpec> specs = new LinkedHashMap<>();
     lookups.forEach((tp, lookup) -> specs.put(tp, lookup.spec()));
-    var results = context.offsets().lookUpEach(specs, context.config().requestTimeoutMillis());
+    var results = context.offsets().lookUpEach(specs, context.newDeadline());
     for (Lookup lookup : lookups.values()) {
       requireNonNull(results.get(lookup.cursor().partition))
           .whenComplete(

@@ -11,6 +11,7 @@ import io.millrace.client.errors.UnreadableBatchException;
 import io.millrace.client.internal.ClientContext;
 import io.millrace.client.internal.metadata.TopicView;
 import io.millrace.client.internal.util.Checks;
+import io.millrace.client.internal.util.Futures;
 import io.millrace.client.internal.util.Ticks;
 import io.millrace.client.serialization.Serde;
 import io.millrace.common.ErrorCode;
@@ -26,7 +27,6 @@ import java.util.List;
 import java.util.Map;
 import java.util.Objects;
 import java.util.Set;
-import java.util.concurrent.ExecutionException;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.Consumer;
@@ -154,18 +154,12 @@ public final class ReaderImpl<K, V> implements Reader<K, V> {
   @Override
   public Map<TopicPartition, Long> endOffsets() {
     checkOpen();
-    Map<TopicPartition, OffsetSpec> specs = new HashMap<>();
-    handles.keySet().forEach(partition -> specs.put(partition, OffsetSpec.latest()));
-    try {
-      Map<TopicPartition, Long> ends = new HashMap<>();
-      var found = context.offsets().lookUp(specs, timeoutMillis()).get();
-      found.forEach((partition, end) -> ends.put(partition, end.offset()));
-      return ends;
-    } catch (InterruptedException e) {
-      throw interrupted("the end offsets");
-    } catch (ExecutionException e) {
-      throw e.getCause() instanceof RuntimeException cause ? cause : new IllegalStateException(e);
-    }
+    var lookup =
+        context.offsets().lookUp(handles.keySet(), OffsetSpec.latest(), context.newDeadline());
+    Map<TopicPartition, Long> ends = new HashMap<>();
+    Futures.await(lookup, "interrupted while waiting for the end offsets")
+        .forEach((partition, end) -> ends.put(partition, end.offset()));
+    return ends;
   }
 
   @Override

@@ -10,6 +10,7 @@ import io.millrace.client.consumer.FailureHeaders;
 import io.millrace.client.internal.fetch.Fetcher;
 import io.millrace.client.internal.group.Membership.Assigned;
 import io.millrace.client.internal.metadata.Call;
+import io.millrace.client.internal.util.SessionLock;
 import io.millrace.client.internal.util.Ticks;
 import io.millrace.common.MillraceException;
 import io.millrace.common.TopicPartition;
@@ -22,6 +23,7 @@ import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -36,7 +38,7 @@ import org.jspecify.annotations.Nullable;
  *
  * <p>Guarded by the session lock.
  */
-public final class AssignedPartition {
+public final class AssignedPartition implements Fetcher.Filter {
 
   enum State {
     CLAIMING,
@@ -48,7 +50,6 @@ public final class AssignedPartition {
   /** An at-most-once record that may be delivered once this progress version is committed. */
   record AwaitingCommit(PendingRecord record, long version) {}
 
-  final GroupSession session;
   final Assigned assignment;
   final TopicPartition name;
   final boolean atMostOnce;
@@ -59,6 +60,7 @@ public final class AssignedPartition {
 
   final ArrayDeque<AwaitingCommit> awaitingCommit = new ArrayDeque<>();
   private final String group;
+  private final SessionLock lock;
 
   State state = State.CLAIMING;
   int pendingRecords;
@@ -140,7 +142,7 @@ public final class AssignedPartition {
 
   AssignedPartition(Assigned assignment, GroupSession session) {
     ConsumerConfig config = session.config;
-    this.session = session;
+    this.lock = session.lock;
     this.assignment = assignment;
     this.name = new TopicPartition(assignment.topic(), assignment.id().partition());
     this.group = config.group();
@@ -193,8 +195,15 @@ public final class AssignedPartition {
     fetch().release(records, bytes, progress().committed());
   }
 
-  /** Decides whether the fetcher delivers a record, as specified by {@link Fetcher.Filter}. */
-  Fetcher.Verdict admit(RecordView record) {
+  /** Takes the session lock once for a whole batch, because {@link #check} requires it. */
+  @Override
+  public boolean checkBatch(Supplier<Boolean> checks) {
+    return lock.get(checks);
+  }
+
+  /** Decides whether the fetcher delivers a record, and opens its offset if it does. */
+  @Override
+  public Fetcher.Verdict check(RecordView record) {
     if (!isActive() || paused) {
       return Fetcher.Verdict.PAUSE;
     }

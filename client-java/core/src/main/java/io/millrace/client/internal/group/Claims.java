@@ -7,22 +7,18 @@ import io.millrace.client.admin.OffsetSpec;
 import io.millrace.client.admin.ProcessedRange;
 import io.millrace.client.internal.ClientContext;
 import io.millrace.client.internal.group.AssignedPartition.State;
+import io.millrace.client.internal.metadata.GroupFormats;
 import io.millrace.client.internal.metadata.PartitionCall;
-import io.millrace.client.internal.network.Api;
 import io.millrace.client.internal.util.Futures;
 import io.millrace.common.ErrorCode;
 import io.millrace.common.MillraceException;
 import io.millrace.protocol.message.ClaimPartition;
-import io.millrace.protocol.message.ClaimRequest;
-import io.millrace.protocol.message.ClaimResponse;
 import io.millrace.protocol.message.ClaimResult;
 import io.millrace.protocol.message.ErrorInfo;
-import io.millrace.protocol.message.RequestContext;
 import io.millrace.protocol.message.StartPolicy;
 import io.millrace.protocol.topic.ProcessedRanges;
 import java.util.ArrayList;
 import java.util.List;
-import java.util.Map;
 
 /**
  * Claims assigned partitions at their leaders. A claim fences the previous owner and returns the
@@ -31,26 +27,16 @@ import java.util.Map;
 final class Claims {
 
   private final GroupSession session;
-  private final PartitionCall.Format<ClaimPartition, ClaimResponse, ClaimResult> format;
+  private final PartitionCall.Format<ClaimPartition, ?, ClaimResult> format;
 
   Claims(GroupSession session) {
     this.session = session;
     this.format =
-        new PartitionCall.Format<>(
-            Api.CLAIM,
-            this::request,
-            ClaimResponse::getResultsList,
+        GroupFormats.claim(
+            session.config.group(),
+            session.memberId,
             // Fencing is treated as a result, because the coordinator needs the epoch in it.
             result -> isFenced(result) ? ErrorInfo.getDefaultInstance() : result.getError());
-  }
-
-  private ClaimRequest request(RequestContext context, List<ClaimPartition> entries) {
-    return ClaimRequest.newBuilder()
-        .setContext(context)
-        .setGroup(session.config.group())
-        .setMember(session.memberId)
-        .addAllPartitions(entries)
-        .build();
   }
 
   private static boolean isFenced(ClaimResult result) {
@@ -75,7 +61,7 @@ final class Claims {
     ClientContext context = session.context;
     context
         .offsets()
-        .lookUp(Map.of(partition.name, start), context.config().requestTimeoutMillis())
+        .lookUp(List.of(partition.name), start, context.newDeadline())
         .thenApply(offsets -> requireNonNull(offsets.get(partition.name)).offset())
         .whenComplete(
             (offset, error) -> session.schedule(() -> onLookUp(partition, offset, error), 0));

@@ -7,18 +7,15 @@ import io.millrace.client.consumer.GroupMember;
 import io.millrace.client.errors.CommitFailedException;
 import io.millrace.client.errors.RequestFailedException;
 import io.millrace.client.internal.group.AssignedPartition.State;
+import io.millrace.client.internal.metadata.GroupFormats;
 import io.millrace.client.internal.metadata.PartitionCall;
-import io.millrace.client.internal.network.Api;
 import io.millrace.client.internal.util.Ticks;
 import io.millrace.common.ErrorCode;
 import io.millrace.common.MillraceException;
 import io.millrace.common.Outcome;
 import io.millrace.common.TopicPartition;
 import io.millrace.protocol.message.CommitPartition;
-import io.millrace.protocol.message.CommitRequest;
-import io.millrace.protocol.message.CommitResponse;
 import io.millrace.protocol.message.CommitResult;
-import io.millrace.protocol.message.RequestContext;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Collection;
@@ -37,7 +34,7 @@ import java.util.function.Predicate;
 final class Commits {
 
   private final GroupSession session;
-  private final PartitionCall.Format<CommitPartition, CommitResponse, CommitResult> format;
+  private final PartitionCall.Format<CommitPartition, ?, CommitResult> format;
 
   /** Partitions whose acknowledged records were lost since the application's last commit call. */
   private final Set<TopicPartition> unreportedLosses = new LinkedHashSet<>();
@@ -50,18 +47,8 @@ final class Commits {
   }
 
   /** Returns a format whose calls share no request with those of other formats. */
-  PartitionCall.Format<CommitPartition, CommitResponse, CommitResult> newFormat() {
-    return new PartitionCall.Format<>(
-        Api.COMMIT, this::request, CommitResponse::getResultsList, CommitResult::getError);
-  }
-
-  private CommitRequest request(RequestContext context, List<CommitPartition> entries) {
-    return CommitRequest.newBuilder()
-        .setContext(context)
-        .setGroup(session.config.group())
-        .setMember(session.memberId)
-        .addAllPartitions(entries)
-        .build();
+  PartitionCall.Format<CommitPartition, ?, CommitResult> newFormat() {
+    return GroupFormats.commit(session.config.group(), session.memberId);
   }
 
   /** Arranges for the partition's new progress to be committed. */

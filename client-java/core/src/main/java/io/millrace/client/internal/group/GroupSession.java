@@ -30,7 +30,6 @@ import io.millrace.client.internal.util.Ticks;
 import io.millrace.common.ErrorCode;
 import io.millrace.common.MillraceException;
 import io.millrace.common.TopicPartition;
-import io.millrace.protocol.batch.RecordView;
 import io.millrace.protocol.message.ClaimResult;
 import io.millrace.protocol.message.MemberNote;
 import java.util.ArrayList;
@@ -50,7 +49,6 @@ import java.util.concurrent.locks.Condition;
 import java.util.function.BooleanSupplier;
 import java.util.function.Consumer;
 import java.util.function.Predicate;
-import java.util.function.Supplier;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
@@ -97,20 +95,6 @@ public final class GroupSession implements Session {
   private boolean closing;
   private boolean stopped;
   private @Nullable MillraceException fatalError;
-
-  /** Connects the fetcher's records to their partition. */
-  private record PartitionFilter(SessionLock lock, AssignedPartition partition)
-      implements Fetcher.Filter {
-    @Override
-    public Fetcher.Verdict check(RecordView record) {
-      return partition.admit(record);
-    }
-
-    @Override
-    public boolean checkBatch(Supplier<Boolean> checks) {
-      return lock.get(checks);
-    }
-  }
 
   /**
    * @param batchSize the most records that a worker takes at once. The default prefetch grows to
@@ -184,12 +168,6 @@ public final class GroupSession implements Session {
 
   // Assignment
 
-  /** Drops all partitions without committing and tells the coordinator. The future never fails. */
-  private CompletableFuture<Void> leaveGroup() {
-    apply(membership.removed());
-    return coordinator.leave();
-  }
-
   void apply(Membership.Changes changes) {
     changes.lost().forEach(id -> find(id).ifPresent(p -> lose(p, "the membership has ended")));
     changes.release().forEach(id -> find(id).ifPresent(this::beginRelease));
@@ -251,7 +229,7 @@ public final class GroupSession implements Session {
             partition.topicId(),
             partition.progress().position(),
             partition.assignment.claimEpoch(),
-            new PartitionFilter(lock, partition));
+            partition);
     if (partition.paused) {
       partition.fetch().pause();
     }
@@ -418,7 +396,7 @@ public final class GroupSession implements Session {
   private void accept(List<Fetcher.Delivery> fetched) {
     List<PendingRecord> records = new ArrayList<>(fetched.size());
     for (Fetcher.Delivery delivery : fetched) {
-      AssignedPartition partition = ((PartitionFilter) delivery.handle().filter()).partition();
+      AssignedPartition partition = (AssignedPartition) delivery.handle().filter();
       if (!partition.isActive()) {
         delivery.handle().release(1, Fetcher.sizeOf(delivery.record()), 0);
         continue;
@@ -789,12 +767,12 @@ public final class GroupSession implements Session {
     closing = true;
     lock.defer(() -> context.metadata().removeListener(metadataListener));
     lock.defer(fetcher::close);
+    apply(membership.removed()); // Drops all partitions without committing.
     if (config.instanceId().isEmpty()) {
-      leaveGroup().thenRun(() -> left.complete(null));
+      coordinator.leave().thenRun(() -> left.complete(null));
     } else {
       // A static member keeps its assignment for the next process with the same instance ID.
       coordinator.stop();
-      apply(membership.removed());
       lock.defer(() -> left.complete(null));
     }
     fetcher.wakeup();
@@ -809,12 +787,6 @@ public final class GroupSession implements Session {
   /** Returns false on a timeout or interrupt. The caller must not have deferred any actions. */
   boolean await(BooleanSupplier condition, long timeoutMillis) {
     long deadline = Ticks.now() + TimeUnit.MILLISECONDS.toNanos(timeoutMillis);
-    while (!condition.getAsBoolean()) {
-      if (Ticks.now() >= deadline || Thread.currentThread().isInterrupted()) {
-        return false;
-      }
-      lock.await(changed, deadline);
-    }
-    return true;
+    return lock.awaitUntil(changed, condition, deadline);
   }
 }

@@ -2,7 +2,6 @@ package io.millrace.client.internal.group;
 
 import com.google.protobuf.ByteString;
 import java.util.ArrayList;
-import java.util.HashMap;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
@@ -28,7 +27,8 @@ final class Membership {
    */
   record Assigned(PartitionId id, String topic, long claimEpoch, boolean fromStart) {}
 
-  record Rejected(PartitionId id, long fenceEpoch) {}
+  /** A claim that the leader has rejected, because it knows the newer {@code fenceEpoch}. */
+  record Rejected(PartitionId id, long claimEpoch, long fenceEpoch) {}
 
   /** The content of a heartbeat request. {@code number} orders the responses. */
   record Heartbeat(
@@ -61,7 +61,6 @@ final class Membership {
 
   private final Map<PartitionId, Held> held = new LinkedHashMap<>();
   private final Map<PartitionId, Assigned> target = new LinkedHashMap<>();
-  private final Map<PartitionId, Long> rejectedEpochs = new HashMap<>();
   private final Map<PartitionId, Rejected> rejected = new LinkedHashMap<>();
   private boolean joined;
   private long number;
@@ -96,8 +95,7 @@ final class Membership {
     revision = newRevision;
     target.clear();
     assigned.forEach(a -> target.put(a.id(), a));
-    rejectedEpochs.entrySet().removeIf(r -> !isTarget(r.getKey(), r.getValue()));
-    rejected.keySet().retainAll(rejectedEpochs.keySet());
+    rejected.values().removeIf(claim -> !isTarget(claim.id(), claim.claimEpoch()));
     List<PartitionId> release = new ArrayList<>();
     held.forEach(
         (id, h) -> {
@@ -118,7 +116,7 @@ final class Membership {
   private List<Assigned> claimable() {
     List<Assigned> claim = new ArrayList<>();
     for (Assigned wanted : target.values()) {
-      boolean rejectedBefore = rejectedEpochs.containsKey(wanted.id());
+      boolean rejectedBefore = rejected.containsKey(wanted.id());
       if (!held.containsKey(wanted.id()) && !rejectedBefore) {
         held.put(wanted.id(), new Held(wanted.claimEpoch()));
         claim.add(wanted);
@@ -152,8 +150,7 @@ final class Membership {
    */
   List<Assigned> rejected(PartitionId id, long claimEpoch, long fenceEpoch) {
     if (isTarget(id, claimEpoch)) {
-      rejectedEpochs.put(id, claimEpoch);
-      rejected.put(id, new Rejected(id, fenceEpoch));
+      rejected.put(id, new Rejected(id, claimEpoch, fenceEpoch));
     }
     return released(id, claimEpoch);
   }
@@ -164,7 +161,6 @@ final class Membership {
     held.clear();
     target.clear();
     rejected.clear();
-    rejectedEpochs.clear();
     joined = false;
     revision = 0;
     epoch = 0;

@@ -444,15 +444,7 @@ public abstract class Workers<T extends HeldRecord, R> implements StagedClose {
 
   private boolean awaitIdle(Deadline deadline) {
     long endNanos = Ticks.now() + TimeUnit.MILLISECONDS.toNanos(deadline.remainingMillis());
-    return lock.get(
-        () -> {
-          while (!calls.isEmpty()
-              && Ticks.now() < endNanos
-              && !Thread.currentThread().isInterrupted()) {
-            lock.await(idle, endNanos);
-          }
-          return calls.isEmpty();
-        });
+    return lock.get(() -> lock.awaitUntil(idle, calls::isEmpty, endNanos));
   }
 
   @Override

@@ -14,6 +14,7 @@ import io.millrace.protocol.message.ListOffsetsRequest;
 import io.millrace.protocol.message.ListOffsetsResponse;
 import io.millrace.protocol.message.ListOffsetsResult;
 import io.millrace.protocol.message.OffsetKind;
+import java.util.Collection;
 import java.util.LinkedHashMap;
 import java.util.Map;
 import java.util.concurrent.CompletableFuture;
@@ -41,19 +42,21 @@ public final class OffsetLookup {
   }
 
   public CompletableFuture<Map<TopicPartition, OffsetAndTime>> lookUp(
-      Map<TopicPartition, OffsetSpec> specs, long timeoutMillis) {
-    return Futures.all(lookUpEach(specs, timeoutMillis));
+      Collection<TopicPartition> partitions, OffsetSpec spec, Deadline deadline) {
+    Map<TopicPartition, OffsetSpec> specs = new LinkedHashMap<>();
+    partitions.forEach(partition -> specs.put(partition, spec));
+    return Futures.all(lookUpEach(specs, deadline));
   }
 
   /** Returns a future per partition, so that one without a leader does not delay the others. */
   public Map<TopicPartition, CompletableFuture<OffsetAndTime>> lookUpEach(
-      Map<TopicPartition, OffsetSpec> specs, long timeoutMillis) {
+      Map<TopicPartition, OffsetSpec> specs, Deadline deadline) {
     Map<TopicPartition, CompletableFuture<OffsetAndTime>> offsets = new LinkedHashMap<>();
     requests
         .toLeaders(
             FORMAT,
             specs.keySet(),
-            Deadline.after(timeoutMillis),
+            deadline,
             (partition, id) -> entry(partition, id, requireNonNull(specs.get(partition))))
         .forEach((partition, result) -> offsets.put(partition, result.thenApply(this::offset)));
     return offsets;

@@ -936,13 +936,13 @@ final class QueueSession implements RecordSource<Delivery>, Session {
     lock.run(
         () -> {
           long deadline = Math.max(requested, minCloseDeadlineNanos);
-          while (settler != null
-              && !(requireNonNull(receiver).isIdle() && settler.isIdle())
-              && Ticks.now() < deadline
-              && !Thread.currentThread().isInterrupted()) {
-            lock.await(requestFinished, deadline);
-          }
+          lock.awaitUntil(requestFinished, this::isIdle, deadline);
         });
+  }
+
+  /** Returns whether no request that leases or settles records is in flight. Requires the lock. */
+  private boolean isIdle() {
+    return settler == null || (requireNonNull(receiver).isIdle() && settler.isIdle());
   }
 
   void onRequestFinished() {

@@ -56,10 +56,9 @@ public final class Checks {
     return millis;
   }
 
-  /** Checks both bounds of a duration and returns it. */
-  public static Duration between(String name, Duration value, Duration min, Duration max) {
+  /** Checks both bounds of a duration. */
+  public static void between(String name, Duration value, Duration min, Duration max) {
     millis(name, value, min.toMillis(), max.toMillis());
-    return value;
   }
 
   /**

@@ -20,18 +20,28 @@ public final class Futures {
         : failure;
   }
 
+  /** Returns the error code of a failure, or NONE if it is not a {@link MillraceException}. */
+  public static ErrorCode codeOf(Throwable failure) {
+    return unwrap(failure) instanceof MillraceException e ? e.code() : ErrorCode.NONE;
+  }
+
   /**
    * Blocks until the future completes, and throws its exception unwrapped. An interrupt leaves the
    * interrupt flag set, and throws with the code INTERRUPTED.
    */
   public static <T> T await(CompletableFuture<T> future) {
+    return await(future, "interrupted while waiting for a broker");
+  }
+
+  /** Like {@link #await(CompletableFuture)}, with the message for an interrupt. */
+  public static <T> T await(CompletableFuture<T> future, String ifInterrupted) {
     try {
       return future.get();
     } catch (ExecutionException e) {
       throw e.getCause() instanceof RuntimeException cause ? cause : new IllegalStateException(e);
     } catch (InterruptedException e) {
       Thread.currentThread().interrupt();
-      throw new MillraceException(ErrorCode.INTERRUPTED, "interrupted while waiting for a broker");
+      throw new MillraceException(ErrorCode.INTERRUPTED, ifInterrupted);
     }
   }
 

@@ -4,6 +4,7 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.locks.Condition;
 import java.util.concurrent.locks.ReentrantLock;
+import java.util.function.BooleanSupplier;
 import java.util.function.Supplier;
 
 /**
@@ -58,6 +59,20 @@ public final class SessionLock {
     } catch (InterruptedException e) {
       Thread.currentThread().interrupt();
     }
+  }
+
+  /**
+   * Waits until {@code done} is true. Returns false at the deadline or after an interrupt. The
+   * caller must not have deferred any actions.
+   */
+  public boolean awaitUntil(Condition changed, BooleanSupplier done, long deadlineNanos) {
+    while (!done.getAsBoolean()) {
+      if (Ticks.now() >= deadlineNanos || Thread.currentThread().isInterrupted()) {
+        return false;
+      }
+      await(changed, deadlineNanos);
+    }
+    return true;
   }
 
   private void unlock() {

@@ -116,7 +116,7 @@ class MembershipTest {
     respond(8, assigned(P0, 8));
     assertThat(member.rejected(P0, 8, 20)).isEmpty();
     Heartbeat report = member.next();
-    assertThat(report.rejected()).containsExactly(new Rejected(P0, 20));
+    assertThat(report.rejected()).containsExactly(new Rejected(P0, 8, 20));
     assertThat(report.held()).isEmpty();
     // The rejected epoch is not claimed again.
     assertThat(respond(9, assigned(P0, 8)).claim()).isEmpty();
