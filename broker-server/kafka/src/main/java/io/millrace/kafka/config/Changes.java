@@ -34,7 +34,10 @@ public final class Changes {
   public static final CompletableFuture<ResponseContext> NOTHING_TO_DO =
       completedFuture(ResponseContext.getDefaultInstance());
 
-  /** More at once would occupy the event loop, and crowd out other changes of the metadata. */
+  /**
+   * The most changes of one request that run at the same time. More would occupy the event loop,
+   * and crowd out other changes of the metadata.
+   */
   private static final int MAX_CONCURRENT = 400;
 
   private Changes() {}

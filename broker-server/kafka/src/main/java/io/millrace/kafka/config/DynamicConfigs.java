@@ -158,7 +158,10 @@ public record DynamicConfigs(NavigableSet<DynamicConfig> configs) implements Met
     return NONE.with(DynamicConfigsImage.parseFrom(fields).getConfigsList());
   }
 
-  /** A broker has few configs, and a flood of groups must not keep an operator from them. */
+  /**
+   * Applies the limit only to the configs of groups. An operator can thus still change those of a
+   * broker, which are few, after groups have used up the limit.
+   */
   @Override
   public boolean isLimited(MetadataCommand command) {
     return changesIn(command).stream().anyMatch(DynamicConfig::getGroup);

@@ -188,7 +188,11 @@ final class ClassicGroup {
     }
   }
 
-  /** An unchanged member only missed a response, but a leader rejoins to change the assignment. */
+  /**
+   * Handles the JoinGroup of a known member. If its protocols are unchanged, it has only missed a
+   * response, and gets that again without a rebalance. The exception is the leader of a stable
+   * group, which rejoins to change the assignment.
+   */
   private CompletableFuture<JoinGroupResponseData> rejoin(
       ClassicMember before, ClassicMember member) {
     before.failRequests(Errors.REBALANCE_IN_PROGRESS);

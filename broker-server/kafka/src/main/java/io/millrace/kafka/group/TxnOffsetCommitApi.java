@@ -149,7 +149,10 @@ record TxnOffsetCommitApi(KafkaCoordinator groups, TransactionCalls transactions
     return group.replicated.write(offsets);
   }
 
-  /** A deposed coordinator would not know about a rebalance, so the majority must agree. */
+  /**
+   * Checks the member again, and has a majority confirm that this broker is still the coordinator.
+   * A deposed coordinator would not know about a rebalance.
+   */
   private CompletableFuture<Void> checkAgain(
       KafkaRequest<TxnOffsetCommitRequestData> request, List<Item> items) {
     admit(request, items);

@@ -323,7 +323,10 @@ public final class QueueEngine implements AutoCloseable {
         .setFirstFailureMillis(firstFailure(leased));
   }
 
-  /** Dead records take memory, so a mass expiry proceeds at the pace of dead-lettering. */
+  /**
+   * Returns whether there are expired or invalid records, and room to discard more of them. Dead
+   * records take memory, so a mass expiry proceeds at the pace of dead-lettering.
+   */
   private boolean canDiscard() {
     return !index.undeliverable().isEmpty()
         && (dead.isEmpty() && oversized.isEmpty() || dead.size() < STEP_RECORDS && !isFull());
