@@ -63,7 +63,6 @@ final class MarkerSender {
     boolean failing;
   }
 
-  private final TransactionRegistry registry;
   private final TransactionCoordinator.Environment environment;
   private final Map<Long, Delivery> byNumber = new HashMap<>();
   private final Map<PartitionKey, Backlog> backlogs = new HashMap<>();
@@ -72,8 +71,7 @@ final class MarkerSender {
   private int sharedInFlight;
   private boolean closed;
 
-  MarkerSender(TransactionRegistry registry, TransactionCoordinator.Environment environment) {
-    this.registry = registry;
+  MarkerSender(TransactionCoordinator.Environment environment) {
     this.environment = environment;
   }
 
@@ -164,14 +162,11 @@ final class MarkerSender {
     return delivery != null && delivery.applied.isDone();
   }
 
-  /** Forgets the transactions that the log shows as finished. */
-  void forgetFinished() {
-    byNumber
-        .keySet()
-        .retainAll(
-            registry.unfinished().stream()
-                .map(TransactionState::getNumber)
-                .collect(Collectors.toSet()));
+  /** Forgets all transactions except those that the log shows as unfinished. */
+  void retainOnly(List<TransactionState> unfinished) {
+    Set<Long> numbers =
+        unfinished.stream().map(TransactionState::getNumber).collect(Collectors.toSet());
+    byNumber.keySet().retainAll(numbers);
   }
 
   void close() {

@@ -156,7 +156,7 @@ public final class TransactionCoordinator {
     this.registry = registry;
     this.memory = memory;
     this.environment = environment;
-    this.markers = new MarkerSender(registry, environment);
+    this.markers = new MarkerSender(environment);
     this.connections = new ConnectionOrder(lastConnectionId);
   }
 
@@ -443,7 +443,7 @@ public final class TransactionCoordinator {
         timeOut(state);
       }
     }
-    markers.forgetFinished();
+    markers.retainOnly(registry.unfinished());
     IdExpiry.due(registry.all(), memory, now)
         .limit(MAX_EXPIRIES_PER_TICK)
         .forEach(state -> maintain(state, () -> expire(state)));

@@ -6,7 +6,6 @@ import io.millrace.broker.BrokerServices;
 import io.millrace.broker.common.Meters;
 import io.millrace.transaction.message.TransactionState;
 import java.util.List;
-import java.util.function.Supplier;
 
 /** The metrics of transactions. Only the coordinator reports values. */
 final class TransactionMetrics {
@@ -23,15 +22,15 @@ final class TransactionMetrics {
     committed = Meters.counter(meters, ENDED, ENDED_HELP, "outcome", "committed");
     aborted = Meters.counter(meters, ENDED, ENDED_HELP, "outcome", "aborted");
     forced = Meters.counter(meters, ENDED, ENDED_HELP, "outcome", "forced_abort");
-    Supplier<List<TransactionState>> unfinished =
-        () -> broker.metadataGroup().isReady() ? registry.unfinished() : List.of();
     Meters.gauge(
         meters,
         "millrace.transaction.oldest.age.seconds",
         "Age of the oldest transaction that is open or ending",
         () -> {
           long now = broker.clock().clusterMillis();
-          return unfinished.get().stream()
+          List<TransactionState> unfinished =
+              broker.metadataGroup().isReady() ? registry.unfinished() : List.of();
+          return unfinished.stream()
               .mapToDouble(state -> Math.max(0, now - state.getStartedMillis()) / 1e3)
               .max()
               .orElse(0);

@@ -3,7 +3,6 @@ package io.millrace.transaction;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import io.millrace.broker.cluster.metadata.state.PartitionKey;
-import io.millrace.broker.limit.Quota;
 import io.millrace.protocol.message.TransactionMarker;
 import io.millrace.protocol.message.TransactionPhase;
 import io.millrace.transaction.message.TransactionState;
@@ -23,8 +22,7 @@ class MarkerSenderTest implements TransactionCoordinator.Environment {
   private record Request(
       Collection<PartitionKey> partitions, BiConsumer<PartitionKey, Boolean> done) {}
 
-  private final MarkerSender sender =
-      new MarkerSender(new TransactionRegistry(new Quota(TransactionExtension.ID_MEMORY, 1)), this);
+  private final MarkerSender sender = new MarkerSender(this);
   private final List<Request> inFlight = new ArrayList<>();
   private CompletableFuture<Void> nextRound = new CompletableFuture<>();
   private long number;
