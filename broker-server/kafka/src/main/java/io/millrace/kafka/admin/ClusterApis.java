@@ -9,6 +9,7 @@ import io.millrace.broker.cluster.metadata.state.BrokerEntry;
 import io.millrace.broker.cluster.metadata.state.MetadataState;
 import io.millrace.broker.cluster.metadata.state.PartitionEntry;
 import io.millrace.broker.cluster.metadata.state.TopicEntry;
+import io.millrace.broker.common.Futures;
 import io.millrace.broker.config.HostPort;
 import io.millrace.kafka.config.KafkaSettings;
 import io.millrace.kafka.protocol.ApiTable;
@@ -96,8 +97,7 @@ public record ClusterApis(BrokerServices broker, TopicApis topics) {
                 : CompletableFuture.completedFuture(ApiError.NONE));
       }
     }
-    return CompletableFuture.allOf(creations.values().toArray(CompletableFuture<?>[]::new))
-        .thenApply(created -> toResponse(request, requested, creations));
+    return Futures.byKey(creations).thenApply(created -> toResponse(request, requested, created));
   }
 
   /**
@@ -145,7 +145,7 @@ public record ClusterApis(BrokerServices broker, TopicApis topics) {
   private MetadataResponseData toResponse(
       KafkaRequest<MetadataRequestData> request,
       List<MetadataRequestTopic> requested,
-      Map<String, CompletableFuture<ApiError>> creations) {
+      Map<String, ApiError> creations) {
     Caller caller = request.caller();
     Map<Integer, HostPort> live = liveBrokers(request);
     var response =
@@ -206,10 +206,9 @@ public record ClusterApis(BrokerServices broker, TopicApis topics) {
   /**
    * LEADER_NOT_AVAILABLE makes every client ask again, so it is only for a topic that is coming.
    */
-  private static Errors whyMissing(
-      MetadataRequestTopic topic, @Nullable CompletableFuture<ApiError> creation) {
+  private static Errors whyMissing(MetadataRequestTopic topic, @Nullable ApiError creation) {
     if (creation != null) {
-      Errors error = creation.join().error();
+      Errors error = creation.error();
       boolean coming =
           error == Errors.NONE
               || error == Errors.TOPIC_ALREADY_EXISTS

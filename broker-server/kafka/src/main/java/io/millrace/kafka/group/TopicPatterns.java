@@ -32,9 +32,7 @@ final class TopicPatterns {
    * can take a second for a thousand names.
    */
   static List<String> matching(String expression, Collection<String> names) {
-    return expression.isEmpty()
-        ? List.of()
-        : names.stream().filter(compile(expression)::matches).toList();
+    return names.stream().filter(compile(expression)::matches).toList();
   }
 
   private static Pattern compile(String expression) {

@@ -7,11 +7,11 @@ import io.millrace.broker.api.PartitionWrites;
 import io.millrace.broker.cluster.metadata.state.TopicEntry;
 import io.millrace.broker.common.Uuids;
 import io.millrace.broker.partition.Partition;
+import io.millrace.kafka.config.Changes;
 import io.millrace.kafka.config.TopicConfigs;
 import io.millrace.kafka.protocol.Caller;
 import io.millrace.kafka.protocol.Ids;
 import io.millrace.protocol.message.CleanupPolicy;
-import io.millrace.protocol.message.RequestContext;
 import java.util.Comparator;
 import java.util.regex.Pattern;
 import org.apache.kafka.common.TopicPartition;
@@ -105,7 +105,7 @@ public record Partitions(BrokerServices broker) {
   }
 
   <R> PartitionWrites<R> newWrites(int timeoutMillis) {
-    var context = RequestContext.newBuilder().setDeadlineMillis(Math.max(0, timeoutMillis));
-    return new PartitionWrites<>(broker.partitions(), broker.timer(), context.build());
+    return new PartitionWrites<>(
+        broker.partitions(), broker.timer(), Changes.context(timeoutMillis));
   }
 }

@@ -58,7 +58,7 @@ public final class ProduceApis {
 
   /** Identifies a batch without retaining it. The id is null without idempotence. */
   private record Target(
-      String topic, int partition, @Nullable BatchId id, @Nullable RecordErrors recordErrors) {}
+      String topic, int partition, @Nullable BatchId id, RecordErrors recordErrors) {}
 
   private final BrokerServices broker;
   private final Partitions partitions;
@@ -84,13 +84,7 @@ public final class ProduceApis {
     var results =
         request.topicData().stream()
             .flatMap(topic -> topic.partitionData().stream())
-            .map(
-                item ->
-                    new PartitionProduceResponse()
-                        .setIndex(item.index())
-                        .setBaseOffset(-1)
-                        .setErrorCode(error.error().code())
-                        .setErrorMessage(error.message()));
+            .map(item -> newResult(item.index(), error.error(), error.message()));
     return toResponse(request, results.iterator());
   }
 
@@ -104,7 +98,7 @@ public final class ProduceApis {
     RecordErrors recordErrors = new RecordErrors();
     for (TopicProduceData topic : data.topicData()) {
       if (!request.caller().authorize(Permission.TOPIC_WRITE, topic.name())) {
-        topic.partitionData().forEach(item -> writes.reject(denied(topic.name(), item)));
+        topic.partitionData().forEach(item -> writes.reject(denied(item, null)));
         continue;
       }
       ByteString topicId = partitions.topicId(topic.name());
@@ -113,7 +107,7 @@ public final class ProduceApis {
         BatchId id = batch.remaining() < BatchHeader.SIZE ? null : BatchId.of(batch, 0);
         if (id != null && !request.caller().authorizeProducerId(id.producerId())) {
           String reason = Authorizer.explainProducerId(id.producerId());
-          writes.reject(denied(topic.name(), item).setErrorMessage(reason));
+          writes.reject(denied(item, reason));
           continue;
         }
         Target target = new Target(topic.name(), item.index(), id, recordErrors);
@@ -193,7 +187,7 @@ public final class ProduceApis {
             : toResult(target, ErrorCode.NONE, null);
     response.setBaseOffset(result.baseOffset()).setLogStartOffset(partition.logStartOffset());
     if (result.status().code() == ErrorCode.INVALID_BATCH) {
-      requireNonNull(target.recordErrors).add(response, batch, partition.rules().limits());
+      target.recordErrors.add(response, batch, partition.rules().limits());
     }
     if (!result.status().isOk() || appendTime(batch) == BatchHeader.NO_TIMESTAMP) {
       done.accept(response);
@@ -225,10 +219,6 @@ public final class ProduceApis {
       partition.readFailed(offset, e);
       return BatchHeader.NO_TIMESTAMP; // A majority has the batch, so the ack stands.
     }
-  }
-
-  private PartitionProduceResponse denied(String topic, PartitionProduceData item) {
-    return toResult(new Target(topic, item.index(), null, null), ErrorCode.NOT_AUTHORIZED, null);
   }
 
   /** Authorizes the request's transactional id, if it has a transactional batch. */
@@ -271,8 +261,18 @@ public final class ProduceApis {
       }
       error = retries.resolve(target.topic, target.partition, target.id, error);
     }
+    return newResult(target.partition, error, message);
+  }
+
+  private static PartitionProduceResponse denied(
+      PartitionProduceData item, @Nullable String reason) {
+    return newResult(item.index(), Errors.TOPIC_AUTHORIZATION_FAILED, reason);
+  }
+
+  private static PartitionProduceResponse newResult(
+      int partition, Errors error, @Nullable String message) {
     return new PartitionProduceResponse()
-        .setIndex(target.partition)
+        .setIndex(partition)
         .setBaseOffset(-1)
         .setErrorCode(error.code())
         .setErrorMessage(message);

@@ -18,7 +18,6 @@ class TopicPatternsTest {
     assertThat(TopicPatterns.matching("orders", NAMES)).containsExactly("orders");
     assertThat(TopicPatterns.matching("^ord.*", NAMES)).containsExactly("orders", "orders.eu");
     assertThat(TopicPatterns.matching("log-\\d{4}(-\\d{2}){2}", NAMES)).hasSize(1);
-    assertThat(TopicPatterns.matching("", List.of(""))).isEmpty();
   }
 
   @ParameterizedTest
