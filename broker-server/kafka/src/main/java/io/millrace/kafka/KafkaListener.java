@@ -120,15 +120,8 @@ public final class KafkaListener implements Extension {
     new TransactionApis(broker, transactions).register(apis);
     new TransactionAdminApis(transactions, partitions).register(apis);
     QueueApis queues = broker.extension(QueueExtension.class).apis();
-    var shares = new ShareGroups(broker, queues, groupConfigs::settingsOf, apis);
-    groups =
-        new KafkaGroups(
-            broker,
-            apis,
-            transactions,
-            shares,
-            groupConfigs::settingsOf,
-            broker.config().get(KafkaSettings.INITIAL_REBALANCE_DELAY));
+    var shares = new ShareGroups(broker, queues, groupConfigs, apis);
+    groups = new KafkaGroups(broker, apis, transactions, shares, groupConfigs);
     if (broker.tls() != null && auth.authorizer().enabled()) {
       hashing = broker.executors().newPool("kafka-login", 1);
     }

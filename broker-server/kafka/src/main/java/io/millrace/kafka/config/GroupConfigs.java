@@ -7,7 +7,6 @@ import io.millrace.broker.cluster.metadata.state.MetadataState;
 import io.millrace.broker.common.Failure;
 import io.millrace.broker.config.ConfigKey;
 import io.millrace.broker.partition.state.GroupNames;
-import io.millrace.kafka.protocol.GroupSettings;
 import io.millrace.protocol.message.QueueAlterRequest;
 import io.millrace.protocol.message.QueueChanges;
 import io.millrace.protocol.message.QueueInfo;

@@ -11,9 +11,10 @@ import io.millrace.broker.cluster.metadata.state.MemberEntry;
 import io.millrace.broker.cluster.metadata.state.MetadataState;
 import io.millrace.broker.limit.Limit;
 import io.millrace.broker.partition.state.GroupNames;
+import io.millrace.kafka.config.GroupConfigs;
+import io.millrace.kafka.config.GroupSettings;
 import io.millrace.kafka.group.MemberFields.Matches;
 import io.millrace.kafka.protocol.Futures;
-import io.millrace.kafka.protocol.GroupSettings;
 import io.millrace.kafka.protocol.Ids;
 import io.millrace.kafka.protocol.KafkaRequest;
 import java.util.List;
@@ -21,7 +22,6 @@ import java.util.Set;
 import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Executor;
-import java.util.function.Function;
 import java.util.stream.Stream;
 import org.apache.kafka.common.Uuid;
 import org.apache.kafka.common.internals.Topic;
@@ -37,7 +37,7 @@ import org.jspecify.annotations.Nullable;
 final class ConsumerHeartbeatApi {
 
   private final KafkaCoordinator coordinator;
-  private final Function<String, GroupSettings> settings;
+  private final GroupConfigs configs;
 
   /** Matches regular expressions, so that a costly one does not hold up all groups. */
   private final Executor matcher;
@@ -47,11 +47,10 @@ final class ConsumerHeartbeatApi {
   private Set<UUID> topicIds = Set.of();
   private long topicsVersion;
 
-  ConsumerHeartbeatApi(
-      KafkaCoordinator coordinator, Function<String, GroupSettings> settings, Executor matcher) {
+  ConsumerHeartbeatApi(KafkaCoordinator coordinator, GroupConfigs configs, Executor matcher) {
     this.coordinator = coordinator;
     this.matcher = matcher;
-    this.settings = settings;
+    this.configs = configs;
   }
 
   CompletableFuture<ConsumerGroupHeartbeatResponseData> heartbeat(
@@ -182,7 +181,7 @@ final class ConsumerHeartbeatApi {
           "The subscription has %s topics, but the limit is %s. Divide them among several consumers"
               .formatted(topics.size(), Limit.SUBSCRIBED_NAMES.max()));
     }
-    GroupSettings.Timeouts timeouts = settings.apply(request.data().groupId()).consumer();
+    GroupSettings.Timeouts timeouts = configs.settingsOf(request.data().groupId()).consumer();
     return members.heartbeat(request.data(), fields, topics, timeouts);
   }
 

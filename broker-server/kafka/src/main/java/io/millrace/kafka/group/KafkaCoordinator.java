@@ -29,6 +29,7 @@ import io.millrace.broker.limit.LimitExceededException;
 import io.millrace.broker.limit.Quota;
 import io.millrace.broker.partition.state.GroupNames;
 import io.millrace.common.ErrorCode;
+import io.millrace.kafka.config.KafkaSettings;
 import io.millrace.kafka.protocol.KafkaErrors;
 import io.millrace.protocol.message.BareResponse;
 import io.millrace.protocol.message.ErrorInfo;
@@ -155,7 +156,7 @@ final class KafkaCoordinator
 
     @Override
     public long initialDelayMillis() {
-      return initialDelayMillis;
+      return services.config().get(KafkaSettings.INITIAL_REBALANCE_DELAY);
     }
 
     @Override
@@ -290,7 +291,6 @@ final class KafkaCoordinator
   }
 
   private final BrokerServices services;
-  private final int initialDelayMillis;
   private final ByteBudget knownOffsetMemory = new ByteBudget(KNOWN_OFFSET_BYTES);
   private final MetadataRaftGroup metadata;
   private final GroupService nativeGroups;
@@ -305,8 +305,7 @@ final class KafkaCoordinator
 
   private boolean mayHaveNewGroups;
 
-  KafkaCoordinator(BrokerServices services, int initialDelayMillis) {
-    this.initialDelayMillis = initialDelayMillis;
+  KafkaCoordinator(BrokerServices services) {
     this.services = services;
     metadata = services.metadataGroup();
     nativeGroups = services.groups().coordinator();

@@ -11,9 +11,9 @@ import io.millrace.broker.BrokerServices;
 import io.millrace.broker.cluster.metadata.message.ClassicMemberImage;
 import io.millrace.broker.cluster.metadata.state.BrokerEntry;
 import io.millrace.broker.config.HostPort;
+import io.millrace.kafka.config.GroupConfigs;
 import io.millrace.kafka.protocol.ApiErrors;
 import io.millrace.kafka.protocol.ApiTable;
-import io.millrace.kafka.protocol.GroupSettings;
 import io.millrace.kafka.protocol.KafkaRequest;
 import io.millrace.kafka.protocol.TransactionCalls;
 import io.millrace.kafka.share.ShareGroups;
@@ -53,20 +53,14 @@ public final class KafkaGroups implements AutoCloseable {
   private final KafkaCoordinator coordinator;
   private final ExecutorService matcher;
 
-  /**
-   * Adds the APIs to the table and starts the coordinator.
-   *
-   * @param settings returns the configs in effect for a group
-   * @param initialDelayMillis how long an empty group waits for further members
-   */
+  /** Adds the APIs to the table and starts the coordinator. */
   public KafkaGroups(
       BrokerServices services,
       ApiTable apis,
       TransactionCalls transactions,
       ShareGroups shares,
-      Function<String, GroupSettings> settings,
-      int initialDelayMillis) {
-    coordinator = new KafkaCoordinator(services, initialDelayMillis);
+      GroupConfigs configs) {
+    coordinator = new KafkaCoordinator(services);
     matcher = services.executors().newPool("kafka-patterns", 1);
     var offsets = new OffsetApis(coordinator);
     var admin = new GroupAdminApis(coordinator, shares, services.identity().id());
@@ -104,7 +98,7 @@ public final class KafkaGroups implements AutoCloseable {
         ApiKeys.CONSUMER_GROUP_HEARTBEAT,
         0,
         1,
-        new ConsumerHeartbeatApi(coordinator, settings, matcher)::heartbeat);
+        new ConsumerHeartbeatApi(coordinator, configs, matcher)::heartbeat);
     apis.add(ApiKeys.CONSUMER_GROUP_DESCRIBE, 0, 1, admin::describeConsumerGroups);
     apis.add(ApiKeys.LIST_GROUPS, 0, 5, admin::list);
     apis.add(ApiKeys.DESCRIBE_GROUPS, 0, 6, admin::describe);

@@ -17,11 +17,12 @@ import io.millrace.broker.common.Status;
 import io.millrace.broker.common.Uuids;
 import io.millrace.broker.partition.Partition;
 import io.millrace.broker.partition.state.GroupNames;
+import io.millrace.kafka.config.GroupConfigs;
+import io.millrace.kafka.config.GroupSettings;
 import io.millrace.kafka.protocol.ApiErrors;
 import io.millrace.kafka.protocol.ApiTable;
 import io.millrace.kafka.protocol.BudgetedResponse;
 import io.millrace.kafka.protocol.Futures;
-import io.millrace.kafka.protocol.GroupSettings;
 import io.millrace.kafka.protocol.HashTables;
 import io.millrace.kafka.protocol.Ids;
 import io.millrace.kafka.protocol.KafkaErrors;
@@ -44,7 +45,6 @@ import java.util.List;
 import java.util.Map;
 import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
-import java.util.function.Function;
 import java.util.stream.IntStream;
 import org.apache.kafka.common.Uuid;
 import org.apache.kafka.common.errors.ApiException;
@@ -117,14 +117,14 @@ final class ShareFetchApis {
   private final BrokerServices broker;
   private final QueueCalls queues;
   private final QueueApis queueApis;
-  private final Function<String, GroupSettings> settings;
+  private final GroupConfigs configs;
   private final ShareSessions sessions;
 
-  ShareFetchApis(QueueCalls queues, Function<String, GroupSettings> settings) {
+  ShareFetchApis(QueueCalls queues, GroupConfigs configs) {
     this.broker = queues.broker();
     this.queues = queues;
     this.queueApis = queues.apis();
-    this.settings = settings;
+    this.configs = configs;
     this.sessions = new ShareSessions(broker.server().requestBudget());
   }
 
@@ -139,7 +139,7 @@ final class ShareFetchApis {
     }
     request.caller().require(Permission.GROUP_READ, group);
     Ids.check("MemberId", member, GroupNames.MAX_CHARS);
-    return new Worker(request, new ShareSessions.Key(group, member), settings.apply(group));
+    return new Worker(request, new ShareSessions.Key(group, member), configs.settingsOf(group));
   }
 
   private CompletableFuture<ShareFetchResponseData> fetch(

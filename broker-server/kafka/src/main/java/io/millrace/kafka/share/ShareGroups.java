@@ -16,11 +16,12 @@ import io.millrace.broker.limit.LimitExceededException;
 import io.millrace.broker.limit.Quota;
 import io.millrace.broker.partition.state.GroupNames;
 import io.millrace.common.QueueNames;
+import io.millrace.kafka.config.GroupConfigs;
+import io.millrace.kafka.config.GroupSettings;
 import io.millrace.kafka.protocol.ApiErrors;
 import io.millrace.kafka.protocol.ApiTable;
 import io.millrace.kafka.protocol.Caller;
 import io.millrace.kafka.protocol.Futures;
-import io.millrace.kafka.protocol.GroupSettings;
 import io.millrace.kafka.protocol.Ids;
 import io.millrace.kafka.protocol.KafkaErrors;
 import io.millrace.kafka.protocol.KafkaRequest;
@@ -35,7 +36,6 @@ import java.util.Map;
 import java.util.TreeMap;
 import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
-import java.util.function.Function;
 import java.util.stream.IntStream;
 import org.apache.kafka.common.GroupState;
 import org.apache.kafka.common.errors.ApiException;
@@ -104,7 +104,7 @@ public final class ShareGroups implements CoordinatorRuntime.Coordinator {
 
   private final BrokerServices broker;
   private final QueueCalls queues;
-  private final Function<String, GroupSettings> settings;
+  private final GroupConfigs configs;
 
   /** The members by group and id. A group without members has no entry. */
   @GuardedBy("this")
@@ -115,23 +115,16 @@ public final class ShareGroups implements CoordinatorRuntime.Coordinator {
   @GuardedBy("this")
   private long termStartMillis;
 
-  /**
-   * Adds the APIs to the table.
-   *
-   * @param settings returns the configs in effect for a group
-   */
+  /** Adds the APIs to the table. */
   public ShareGroups(
-      BrokerServices broker,
-      QueueApis queueApis,
-      Function<String, GroupSettings> settings,
-      ApiTable apis) {
+      BrokerServices broker, QueueApis queueApis, GroupConfigs configs, ApiTable apis) {
     this.broker = broker;
     this.queues = new QueueCalls(broker, queueApis);
-    this.settings = settings;
+    this.configs = configs;
     apis.add(ApiKeys.SHARE_GROUP_HEARTBEAT, 1, 1, this::heartbeat);
     apis.add(ApiKeys.SHARE_GROUP_DESCRIBE, 1, 1, this::describeAll);
-    new ShareOffsetApis(this, queues, settings).register(apis);
-    new ShareFetchApis(queues, settings).register(apis);
+    new ShareOffsetApis(this, queues, configs).register(apis);
+    new ShareFetchApis(queues, configs).register(apis);
     broker.coordinators().add(this);
   }
 
@@ -232,7 +225,7 @@ public final class ShareGroups implements CoordinatorRuntime.Coordinator {
    */
   @GuardedBy("this")
   private QueueSettings settingsOfNewQueue(String group, TopicEntry topic) {
-    QueueSettings configured = settings.apply(group).queue();
+    QueueSettings configured = configs.settingsOf(group).queue();
     return membersOf(group).values().stream().anyMatch(member -> member.isOlderThan(topic))
         ? configured.toBuilder().setStartAtLatest(false).build()
         : configured;
@@ -301,7 +294,7 @@ public final class ShareGroups implements CoordinatorRuntime.Coordinator {
   private synchronized ShareGroupHeartbeatResponseData assign(
       KafkaRequest<ShareGroupHeartbeatRequestData> request, List<String> topics) {
     ShareGroupHeartbeatRequestData data = request.data();
-    GroupSettings.Timeouts timeouts = settings.apply(data.groupId()).share();
+    GroupSettings.Timeouts timeouts = configs.settingsOf(data.groupId()).share();
     MetadataState state = broker.metadata().state();
     Map<String, Assigned> assigned = new TreeMap<>();
     for (String name : topics) {
@@ -424,7 +417,7 @@ public final class ShareGroups implements CoordinatorRuntime.Coordinator {
               .formatted(group, membersOf(group).size()));
     }
 
-    long waitMillis = 2L * settings.apply(group).share().heartbeatMillis();
+    long waitMillis = 2L * configs.settingsOf(group).share().heartbeatMillis();
     if (!queues.ofGroup(group).isEmpty()
         && broker.scheduler().nowMillis() < termStartMillis + waitMillis) {
       throw Errors.COORDINATOR_LOAD_IN_PROGRESS.exception();

@@ -5,10 +5,10 @@ import static java.util.concurrent.CompletableFuture.completedFuture;
 
 import io.millrace.auth.Permission;
 import io.millrace.broker.cluster.metadata.state.TopicEntry;
+import io.millrace.kafka.config.GroupConfigs;
 import io.millrace.kafka.protocol.ApiTable;
 import io.millrace.kafka.protocol.Caller;
 import io.millrace.kafka.protocol.Futures;
-import io.millrace.kafka.protocol.GroupSettings;
 import io.millrace.kafka.protocol.HashTables;
 import io.millrace.kafka.protocol.Ids;
 import io.millrace.kafka.protocol.KafkaRequest;
@@ -20,7 +20,6 @@ import java.util.HashSet;
 import java.util.List;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
-import java.util.function.Function;
 import java.util.stream.IntStream;
 import org.apache.kafka.common.Uuid;
 import org.apache.kafka.common.message.AlterShareGroupOffsetsRequestData;
@@ -47,8 +46,7 @@ import org.jspecify.annotations.Nullable;
  * Lets Kafka's tools describe, reset and delete the progress of a share group. A partition's start
  * offset is its first unfinished record, and its lag is the number of unfinished records.
  */
-record ShareOffsetApis(
-    ShareGroups groups, QueueCalls queues, Function<String, GroupSettings> settings) {
+record ShareOffsetApis(ShareGroups groups, QueueCalls queues, GroupConfigs configs) {
 
   private static final int UNKNOWN = -1;
 
@@ -185,7 +183,8 @@ record ShareOffsetApis(
                   if (topic(name) == null) {
                     throw Errors.UNKNOWN_TOPIC_OR_PARTITION.exception();
                   }
-                  return queues.ensureExists(caller, group, name, settings.apply(group).queue());
+                  return queues.ensureExists(
+                      caller, group, name, configs.settingsOf(group).queue());
                 });
     List<CompletableFuture<AlterShareGroupOffsetsResponsePartition>> results = new ArrayList<>();
     for (var partition : topic.partitions()) {

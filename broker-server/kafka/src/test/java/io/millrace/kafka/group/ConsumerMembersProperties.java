@@ -15,7 +15,7 @@ import io.millrace.broker.group.ProposalResult;
 import io.millrace.broker.group.RequestHandle;
 import io.millrace.broker.limit.Limit;
 import io.millrace.broker.limit.Quota;
-import io.millrace.kafka.protocol.GroupSettings;
+import io.millrace.kafka.config.GroupSettings;
 import io.millrace.kafka.protocol.Ids;
 import io.millrace.protocol.message.GroupHeartbeatResponse;
 import java.util.ArrayDeque;

@@ -7,9 +7,9 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import com.google.protobuf.ByteString;
 import io.millrace.broker.cluster.metadata.message.ClassicMemberImage;
+import io.millrace.kafka.config.GroupSettings;
 import io.millrace.kafka.group.GroupSimulation.Client;
 import io.millrace.kafka.protocol.Futures;
-import io.millrace.kafka.protocol.GroupSettings;
 import io.millrace.kafka.protocol.Ids;
 import java.util.ArrayList;
 import java.util.HashSet;

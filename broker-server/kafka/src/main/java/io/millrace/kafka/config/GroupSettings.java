@@ -1,4 +1,4 @@
-package io.millrace.kafka.protocol;
+package io.millrace.kafka.config;
 
 import io.millrace.protocol.message.QueueSettings;
 
