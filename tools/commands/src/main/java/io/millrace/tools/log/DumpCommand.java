@@ -1,5 +1,8 @@
 package io.millrace.tools.log;
 
+import static java.util.Objects.requireNonNull;
+
+import io.millrace.broker.datadir.DataDirectory;
 import io.millrace.broker.datadir.DataLayout;
 import io.millrace.broker.io.Disk;
 import io.millrace.broker.io.LocalDisk;
@@ -11,16 +14,23 @@ import io.millrace.broker.log.inspect.StoredBatch;
 import io.millrace.broker.log.segment.LogFormatException;
 import io.millrace.broker.log.segment.SegmentName;
 import io.millrace.broker.log.segment.SegmentTruncatedException;
+import io.millrace.broker.raft.message.GroupRecord;
+import io.millrace.broker.raft.storage.CheckpointStore;
 import io.millrace.broker.raft.storage.HardStateFile;
+import io.millrace.broker.raft.storage.HardStateStore;
 import io.millrace.journal.JournalMarker;
 import io.millrace.tools.cli.CommandException;
+import io.millrace.tools.cli.Output;
 import io.millrace.tools.cli.Quantities;
 import io.millrace.tools.cli.Subcommand;
 import io.millrace.tools.cli.UsageException;
 import java.io.IOException;
 import java.nio.file.NoSuchFileException;
 import java.nio.file.Path;
+import java.util.LinkedHashMap;
 import java.util.List;
+import java.util.Map;
+import java.util.TreeMap;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Option;
@@ -74,17 +84,7 @@ final class DumpCommand extends Subcommand {
     warnOfUnreplayedJournal(path);
     printer = new DumpPrinter(output().format(), context.terminal().out(), annotate, records);
     try {
-      switch (PathKind.of(disk, path)) {
-        case SEGMENT -> dumpSegment(path, PathKind.isNewestSegment(disk, path));
-        case COMPACTED -> dumpCompacted(path);
-        case REPLICA -> dumpLog(path);
-        case HARD_STATE -> dumpHardState(path);
-        case DATA_DIRECTORY -> {
-          for (Path replica : DataLayout.replicas(disk, path)) {
-            dumpLog(replica);
-          }
-        }
-      }
+      dump(path);
     } catch (LogFormatException e) {
       throw new CommandException(String.valueOf(e.getMessage()), e);
     } finally {
@@ -102,6 +102,50 @@ final class DumpCommand extends Subcommand {
         context.terminal().err().printf(message, DataLayout.journal(each));
       }
     }
+  }
+
+  /** Finds out what the path is, and prints it accordingly. */
+  private void dump(Path path) throws IOException {
+    if (!disk.exists(path)) {
+      throw new NoSuchFileException(path.toString());
+    }
+    String name = String.valueOf(path.toAbsolutePath().normalize().getFileName());
+    boolean isFile = !disk.isDirectory(path);
+    if (isFile && SegmentName.isLog(path)) {
+      dumpSegment(path, isNewestSegment(path));
+    } else if (isFile && name.equals(CompactedFile.NAME)) {
+      dumpCompacted(path);
+    } else if (isFile && List.of(HardStateStore.FILE_A, HardStateStore.FILE_B).contains(name)) {
+      dumpHardState(path);
+    } else if (!isFile && isDataDirectory(path)) {
+      for (Path replica : DataLayout.replicas(disk, path)) {
+        dumpLog(replica);
+      }
+    } else if (!isFile && isReplicaDirectory(path, name)) {
+      dumpLog(path);
+    } else {
+      throw new CommandException(
+          path
+              + " is not a segment (*.log), compacted file, hard state file (votes.a, votes.b), replica directory or data directory");
+    }
+  }
+
+  private boolean isDataDirectory(Path directory) {
+    return DataDirectory.isFormatted(disk, directory) || disk.exists(DataLayout.raft(directory));
+  }
+
+  private boolean isReplicaDirectory(Path directory, String name) throws IOException {
+    return DataLayout.REPLICA_NAME.matcher(name).matches()
+        || !SegmentName.listSegments(disk, directory).isEmpty()
+        || CheckpointStore.files(directory).stream().anyMatch(disk::exists);
+  }
+
+  /** Returns whether this is the newest segment in its directory. */
+  private boolean isNewestSegment(Path segment) throws IOException {
+    List<SegmentName> names =
+        SegmentName.listSegments(disk, requireNonNull(segment.toAbsolutePath().getParent()));
+    SegmentName name = SegmentName.parse(segment);
+    return name == null || names.indexOf(name) == names.size() - 1;
   }
 
   private void dumpLog(Path directory) throws IOException {
@@ -172,6 +216,30 @@ final class DumpCommand extends Subcommand {
       throw new CommandException(path + " has no valid hard state header");
     }
     corrupt = !content.clean();
-    output().fields(HardStateDump.fields(path, content));
+    var fields = new LinkedHashMap<String, Object>();
+    fields.put("file", path.toString());
+    fields.put("records", content.records().size());
+    fields.put("end", content.end());
+    fields.put("tail", content.clean() ? "clean" : "torn or corrupt");
+    fields.put("groups", groupRows(content));
+    output().fields(fields);
+  }
+
+  /** Lists the newest record of each Raft group that has not been removed. */
+  private static Output.Rows groupRows(HardStateFile.Content content) {
+    Map<String, GroupRecord> latest = new TreeMap<>();
+    content.records().forEach(record -> latest.put(record.getGroup(), record));
+    latest.values().removeIf(GroupRecord::getRemoved);
+    var rows = Output.Rows.of("group", "term", "votedFor", "health", "reason", "recoveryPoint");
+    for (GroupRecord group : latest.values()) {
+      rows.add(
+          group.getGroup(),
+          group.getTerm(),
+          group.getVotedFor().isEmpty() ? null : group.getVotedFor(),
+          group.getHealth().name().replace("STORED_", ""),
+          group.getReason().isEmpty() ? null : group.getReason(),
+          group.getRecoveryIndex());
+    }
+    return rows;
   }
 }
