@@ -6,6 +6,7 @@ import io.millrace.inspect.Formats;
 import java.io.PrintStream;
 import java.lang.reflect.RecordComponent;
 import java.time.Duration;
+import java.time.Instant;
 import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.Base64;
@@ -224,6 +225,11 @@ public final class Output {
 
   private static String nameOf(RecordComponent component) {
     return component.getName() + (component.getType() == Duration.class ? "Millis" : "");
+  }
+
+  /** Returns the cell for a point in time. It is null for a negative time, which means "none". */
+  public static @Nullable String time(long epochMillis) {
+    return epochMillis < 0 ? null : Instant.ofEpochMilli(epochMillis).toString();
   }
 
   /** Formats an object as a single line of JSON. */

@@ -8,11 +8,11 @@ import io.millrace.protocol.message.ReplicaRole;
 import io.millrace.protocol.message.ReplicaStatus;
 import io.millrace.protocol.message.SegmentStatus;
 import io.millrace.tools.cli.ClientCommand;
+import io.millrace.tools.cli.Output;
 import io.millrace.tools.cli.Output.Rows;
 import io.millrace.tools.cli.UsageException;
 import java.nio.file.Files;
 import java.nio.file.Path;
-import java.time.Instant;
 import java.util.ArrayList;
 import java.util.Comparator;
 import java.util.LinkedHashMap;
@@ -22,7 +22,6 @@ import java.util.TreeMap;
 import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.Function;
-import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
@@ -50,24 +49,21 @@ final class SizesCommand extends ClientCommand {
     if (segments && topic == null) {
       throw new UsageException("--segments needs a TOPIC");
     }
-    Function<BrokerReplica, String> directories =
-        topic == null
-            ? each -> null
-            : directories(Topics.existing(admin(), topic, requestTimeout()).id());
+    UUID topicId = topic == null ? null : Topics.existing(admin(), topic, requestTimeout()).id();
     var unreachable = new ArrayList<Integer>();
     List<BrokerReplica> held = fetchReplicas(unreachable);
     var fields = new LinkedHashMap<String, Object>();
-    if (topic == null) {
+    if (topicId == null) {
       fields.put("topics", topicRows(held));
     } else {
+      held.removeIf(each -> !each.status().getTopic().equals(topic));
       fields.put("topic", topic);
-      fields.put("replicas", replicaRows(held, topic, directories));
-      if (of(held, topic).stream()
-          .anyMatch(each -> each.status().getCompacted().getEndOffset() > 0)) {
-        fields.put("compacted", compactedRows(held, topic));
+      fields.put("replicas", replicaRows(held, each -> directory(topicId, each)));
+      if (held.stream().anyMatch(each -> each.status().getCompacted().getEndOffset() > 0)) {
+        fields.put("compacted", compactedRows(held));
       }
       if (segments) {
-        fields.put("segments", segmentRows(held, topic));
+        fields.put("segments", segmentRows(held));
       }
     }
     if (!unreachable.isEmpty()) {
@@ -128,17 +124,14 @@ final class SizesCommand extends ClientCommand {
     return held.status().getRole() == ReplicaRole.ROLE_LEADER;
   }
 
-  /** Maps a replica to its directory, as an absolute path if it belongs to the local cluster. */
-  private Function<BrokerReplica, String> directories(UUID topicId) {
-    return held -> {
-      Path relative = Path.of("topics", topicId + "-" + held.status().getPartition());
-      Path whole = context.home().dataDirectory(held.broker()).resolve(relative);
-      return (Files.isDirectory(whole) ? whole : relative).toString();
-    };
+  /** Returns a replica's directory, as an absolute path if it belongs to the local cluster. */
+  private String directory(UUID topicId, BrokerReplica held) {
+    Path relative = Path.of("topics", topicId + "-" + held.status().getPartition());
+    Path whole = context.home().dataDirectory(held.broker()).resolve(relative);
+    return (Files.isDirectory(whole) ? whole : relative).toString();
   }
 
-  static Rows replicaRows(
-      List<BrokerReplica> held, String topic, Function<BrokerReplica, String> directory) {
+  static Rows replicaRows(List<BrokerReplica> held, Function<BrokerReplica, String> directory) {
     var rows =
         Rows.of(
             "partition",
@@ -149,7 +142,7 @@ final class SizesCommand extends ClientCommand {
             "logStartOffset",
             "logEndOffset",
             "directory");
-    for (BrokerReplica each : of(held, topic)) {
+    for (BrokerReplica each : held) {
       ReplicaStatus status = each.status();
       rows.add(
           status.getPartition(),
@@ -164,9 +157,9 @@ final class SizesCommand extends ClientCommand {
     return rows;
   }
 
-  private static Rows compactedRows(List<BrokerReplica> held, String topic) {
+  private static Rows compactedRows(List<BrokerReplica> held) {
     var rows = Rows.of("partition", "broker", "compactedBelow", "records", "tombstones", "bytes");
-    for (BrokerReplica each : of(held, topic)) {
+    for (BrokerReplica each : held) {
       CompactedInfo file = each.status().getCompacted();
       rows.add(
           each.status().getPartition(),
@@ -179,7 +172,7 @@ final class SizesCommand extends ClientCommand {
     return rows;
   }
 
-  static Rows segmentRows(List<BrokerReplica> held, String topic) {
+  static Rows segmentRows(List<BrokerReplica> held) {
     var rows =
         Rows.of(
             "partition",
@@ -193,7 +186,7 @@ final class SizesCommand extends ClientCommand {
             "firstLogTime",
             "lastLogTime",
             "maxTimestamp");
-    for (BrokerReplica each : of(held, topic)) {
+    for (BrokerReplica each : held) {
       for (SegmentStatus segment : each.status().getSegmentListList()) {
         rows.add(
             each.status().getPartition(),
@@ -204,19 +197,11 @@ final class SizesCommand extends ClientCommand {
             segment.getLastIndex(),
             segment.getBytes(),
             segment.getClosed(),
-            time(segment.getFirstLogTime()),
-            time(segment.getLastLogTime()),
-            time(segment.getMaxTimestamp()));
+            Output.time(segment.getFirstLogTime()),
+            Output.time(segment.getLastLogTime()),
+            Output.time(segment.getMaxTimestamp()));
       }
     }
     return rows;
-  }
-
-  private static List<BrokerReplica> of(List<BrokerReplica> held, String topic) {
-    return held.stream().filter(each -> each.status().getTopic().equals(topic)).toList();
-  }
-
-  private static @Nullable String time(long millis) {
-    return millis < 0 ? null : Instant.ofEpochMilli(millis).toString();
   }
 }

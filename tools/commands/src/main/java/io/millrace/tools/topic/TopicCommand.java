@@ -4,6 +4,7 @@ import io.millrace.client.admin.Admin;
 import io.millrace.client.admin.QueueSpec;
 import io.millrace.client.admin.TopicDescription;
 import io.millrace.client.admin.TopicSpec;
+import io.millrace.common.ErrorCode;
 import io.millrace.common.MillraceException;
 import io.millrace.inspect.Formats;
 import io.millrace.protocol.topic.TopicSetting;
@@ -13,6 +14,7 @@ import io.millrace.tools.cli.DryRun;
 import io.millrace.tools.cli.Output.Rows;
 import io.millrace.tools.cli.Plan;
 import io.millrace.tools.queue.QueueCommand;
+import java.util.ArrayList;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
@@ -69,7 +71,7 @@ public final class TopicCommand {
     @Override
     protected void run() throws InterruptedException {
       var rows = Rows.of("topic", "partitions", "replicas", "fsync");
-      for (TopicDescription topic : await(Topics.all(admin()))) {
+      for (TopicDescription topic : describeAll()) {
         rows.add(
             topic.name(), topic.partitions().size(), topic.replicas(), Formats.of(topic.fsync()));
         if (topic.partitions().stream().anyMatch(TopicDescription.Partition::reassigning)) {
@@ -81,6 +83,22 @@ public final class TopicCommand {
         }
       }
       output().rows(rows);
+    }
+
+    /** Describes all topics, sorted by name. Skips topics that are deleted concurrently. */
+    private List<TopicDescription> describeAll() throws InterruptedException {
+      var calls = await(admin().listTopics()).stream().map(admin()::describeTopic).toList();
+      List<TopicDescription> topics = new ArrayList<>();
+      for (var call : calls) {
+        try {
+          topics.add(await(call));
+        } catch (MillraceException e) {
+          if (e.code() != ErrorCode.UNKNOWN_TOPIC) {
+            throw e;
+          }
+        }
+      }
+      return topics;
     }
   }
 

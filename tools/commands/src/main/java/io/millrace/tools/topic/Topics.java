@@ -18,9 +18,7 @@ import io.millrace.inspect.Offsets;
 import io.millrace.tools.cli.CommandException;
 import java.time.Duration;
 import java.util.List;
-import java.util.Objects;
 import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.CompletionException;
 import java.util.function.IntFunction;
 import org.jspecify.annotations.Nullable;
 
@@ -29,24 +27,6 @@ public final class Topics {
   private static final long RETRY_MILLIS = 200;
 
   private Topics() {}
-
-  /** Describes all topics, sorted by name. Skips topics that are deleted concurrently. */
-  public static CompletableFuture<List<TopicDescription>> all(Admin admin) {
-    return admin
-        .listTopics()
-        .thenCompose(
-            names -> {
-              List<CompletableFuture<TopicDescription>> each =
-                  names.stream().map(name -> orNull(admin.describeTopic(name))).toList();
-              return CompletableFuture.allOf(each.toArray(CompletableFuture[]::new))
-                  .thenApply(
-                      done ->
-                          each.stream()
-                              .map(CompletableFuture::join)
-                              .filter(Objects::nonNull)
-                              .toList());
-            });
-  }
 
   /** Describes a topic, or fails the command and suggests a similar name. */
   public static TopicDescription existing(Admin admin, String topic, Duration requestTimeout)
@@ -143,17 +123,5 @@ public final class Topics {
         Thread.sleep(RETRY_MILLIS);
       }
     }
-  }
-
-  private static CompletableFuture<TopicDescription> orNull(
-      CompletableFuture<TopicDescription> description) {
-    return description.exceptionally(
-        failure -> {
-          Throwable cause = failure instanceof CompletionException ? failure.getCause() : failure;
-          if (cause instanceof MillraceException typed && typed.code() == ErrorCode.UNKNOWN_TOPIC) {
-            return null;
-          }
-          throw new CompletionException(cause);
-        });
   }
 }

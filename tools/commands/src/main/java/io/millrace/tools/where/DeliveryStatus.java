@@ -8,7 +8,6 @@ import io.millrace.protocol.message.OffsetFetchResult;
 import java.time.Instant;
 import java.util.Arrays;
 import java.util.List;
-import java.util.Locale;
 import java.util.Objects;
 import org.jspecify.annotations.Nullable;
 
@@ -43,12 +42,7 @@ record DeliveryStatus(
     DEAD_LETTER,
     REMOVED,
     /** The record's transaction has aborted. */
-    ABORTED;
-
-    @Override
-    public String toString() {
-      return name().toLowerCase(Locale.ROOT).replace('_', ' ');
-    }
+    ABORTED
   }
 
   /** Translates the state that the leader keeps for a queue. */

@@ -3,7 +3,6 @@ package io.millrace.tools.where;
 import static java.nio.charset.StandardCharsets.UTF_8;
 import static java.util.Objects.requireNonNull;
 
-import io.millrace.client.MillraceClient;
 import io.millrace.client.admin.CleanupPolicy;
 import io.millrace.client.admin.OffsetSpec;
 import io.millrace.client.admin.QueueAdmin;
@@ -20,11 +19,11 @@ import io.millrace.protocol.message.MemberNote;
 import io.millrace.protocol.message.OffsetFetchResult;
 import io.millrace.tools.cli.ClientCommand;
 import io.millrace.tools.cli.CommandException;
+import io.millrace.tools.cli.Output;
 import io.millrace.tools.cli.Output.Rows;
 import io.millrace.tools.cli.UsageException;
 import io.millrace.tools.topic.Topics;
 import java.time.Duration;
-import java.time.Instant;
 import java.util.ArrayList;
 import java.util.LinkedHashMap;
 import java.util.List;
@@ -82,37 +81,36 @@ public final class WhereCommand extends ClientCommand {
     if (searchRecords < 0) {
       throw new UsageException("--search-records " + searchRecords + " must not be negative");
     }
-    show(client(), location);
+    show(location);
     if (!errors.isEmpty()) {
       throw new CommandException("The result is incomplete: " + String.join("; ", errors));
     }
   }
 
-  private void show(MillraceClient client, RecordLocation location) throws InterruptedException {
+  private void show(RecordLocation location) throws InterruptedException {
     TopicDescription topic = Topics.existing(admin(), location.topic(), requestTimeout());
     Topics.requirePartition(topic, location.partition());
     TopicPartition tp = location.topicPartition();
-    long start = requireNonNull(Offsets.list(client, List.of(tp), OffsetSpec.earliest()).get(tp));
-    long end = requireNonNull(Offsets.list(client, List.of(tp), OffsetSpec.latest()).get(tp));
+    long start = offsetOf(tp, OffsetSpec.earliest());
+    long end = offsetOf(tp, OffsetSpec.latest());
     if (location.offset() >= end) {
       throw new CommandException(
           "%s is not written yet, or an open transaction holds it back: readers of %s stop at %s",
           location, Formats.partition(tp), end);
     }
     // Read the record first, so that the group offsets are at least as recent.
-    ConsumerRecord<byte[], byte[]> read = location.offset() < start ? null : read(client, location);
+    ConsumerRecord<byte[], byte[]> read = location.offset() < start ? null : read(location);
     List<DeliveryStatus> statuses = inConsumerGroups(location, read == null ? null : read.key());
     statuses.addAll(inQueues(admin().queues(), location));
     // Retention may have passed the record since the first lookup.
     boolean aborted =
         read == null
             && topic.cleanupPolicy() == CleanupPolicy.DELETE
-            && location.offset()
-                >= requireNonNull(Offsets.list(client, List.of(tp), OffsetSpec.earliest()).get(tp));
+            && location.offset() >= offsetOf(tp, OffsetSpec.earliest());
     if (aborted) {
       statuses.replaceAll(DeliveryStatus::aborted);
     }
-    var search = new DeadLetterSearch(client, requestTimeout(), searchRecords, searchTime);
+    var search = new DeadLetterSearch(client(), requestTimeout(), searchRecords, searchTime);
     Rows rows = rows(statuses, search, location, read == null ? -1 : read.timestampMillis());
     FailureHeaders failure = read == null ? null : FailureHeaders.of(read);
     Map<String, Object> fields = new LinkedHashMap<>();
@@ -122,7 +120,7 @@ public final class WhereCommand extends ClientCommand {
     fields.put("logStartOffset", start);
     fields.put("lastStableOffset", end);
     fields.put("key", read == null ? null : text(read.key()));
-    fields.put("timestamp", read == null ? null : time(read.timestampMillis()));
+    fields.put("timestamp", read == null ? null : Output.time(read.timestampMillis()));
     fields.put("origin", failure == null ? null : RecordLocation.originOf(failure).toString());
     fields.put("copiesSearchComplete", search.isComplete());
     fields.put("groups", rows);
@@ -133,10 +131,13 @@ public final class WhereCommand extends ClientCommand {
     }
   }
 
+  private long offsetOf(TopicPartition partition, OffsetSpec spec) {
+    return requireNonNull(Offsets.list(client(), List.of(partition), spec).get(partition));
+  }
+
   /** Reads the record, or returns null if it is aborted, compacted or deleted. */
-  private static ConsumerRecord<byte[], byte[]> read(
-      MillraceClient client, RecordLocation location) {
-    try (var scanner = RecordScanner.at(client, location.topicPartition(), location.offset())) {
+  private ConsumerRecord<byte[], byte[]> read(RecordLocation location) {
+    try (var scanner = RecordScanner.at(client(), location.topicPartition(), location.offset())) {
       return scanner.next(Duration.ofMillis(READ_MILLIS));
     }
   }
@@ -203,7 +204,7 @@ public final class WhereCommand extends ClientCommand {
       }
       rows.add(
           status.group(),
-          status.state().toString(),
+          Formats.of(status.state()),
           status.member(),
           Objects.toString(status.dueAt(), null),
           copy == null ? null : copy.location().toString(),
@@ -211,10 +212,6 @@ public final class WhereCommand extends ClientCommand {
           status.detail());
     }
     return rows;
-  }
-
-  private static @Nullable String time(long millis) {
-    return millis < 0 ? null : Instant.ofEpochMilli(millis).toString();
   }
 
   private static @Nullable String text(byte @Nullable [] bytes) {

@@ -46,6 +46,8 @@ class SizesCommandTest {
           held(2, "orders", 0, ReplicaRole.ROLE_FOLLOWER, 900),
           held(2, "orders", 1, ReplicaRole.ROLE_LEADER, 3000));
 
+  private static final List<BrokerReplica> ORDERS = HELD.subList(1, HELD.size());
+
   @Test
   void topicsAreSummedUp() {
     assertThat(SizesCommand.topicRows(HELD).lines())
@@ -55,7 +57,7 @@ class SizesCommandTest {
 
   @Test
   void eachReplicaHasItsLine() {
-    assertThat(SizesCommand.replicaRows(HELD, "orders", each -> "on-" + each.broker()).lines())
+    assertThat(SizesCommand.replicaRows(ORDERS, each -> "on-" + each.broker()).lines())
         .containsExactly(
             List.of(0, 1, true, 2, 1000L, 5L, 70L, "on-1"),
             List.of(0, 2, false, 2, 900L, 5L, 70L, "on-2"),
@@ -64,7 +66,7 @@ class SizesCommandTest {
 
   @Test
   void eachSegmentHasItsLine() {
-    var rows = SizesCommand.segmentRows(HELD, "orders").lines();
+    var rows = SizesCommand.segmentRows(ORDERS).lines();
     assertThat(rows).hasSize(6);
     assertThat(rows.get(0))
         .containsExactly(
