@@ -137,11 +137,8 @@ public final class RestoreCommand extends ClientCommand {
   }
 
   private void cancel() throws IOException, InterruptedException {
-    RestorePlan plan =
-        new Brokers(admin(), requestTimeout())
-            .askLeader(
-                dryRun.isSet() ? Step.PREVIEW : Step.END, 0, RestoreSpec.getDefaultInstance())
-            .getPlan();
+    Step step = dryRun.isSet() ? Step.PREVIEW : Step.END;
+    RestorePlan plan = brokers().askLeader(step, 0, RestoreSpec.getDefaultInstance()).getPlan();
     boolean unfinished = plan.getId() != 0 && !plan.getPublished();
     Map<String, Object> fields = new LinkedHashMap<>();
     fields.put(
@@ -285,22 +282,24 @@ public final class RestoreCommand extends ClientCommand {
   private void preview(RestoreSpec spec, List<StoredPartition> partitions)
       throws IOException, InterruptedException {
     try {
-      checkCluster(new Brokers(admin(), requestTimeout()), spec, partitions)
-          .getNoticesList()
-          .forEach(this::warn);
+      checkCluster(spec, partitions).getNoticesList().forEach(this::warn);
     } catch (CommandException | MillraceException e) {
       warn("the restore could not run now: " + e.getMessage());
     }
   }
 
-  private static RestoreProgress checkCluster(
-      Brokers brokers, RestoreSpec spec, List<StoredPartition> partitions)
+  private RestoreProgress checkCluster(RestoreSpec spec, List<StoredPartition> partitions)
       throws IOException, InterruptedException {
-    RestoreProgress preview = plan(brokers, Step.PREVIEW, spec);
+    RestoreProgress preview = plan(Step.PREVIEW, spec);
     if (!preview.getPlan().getPublished()) {
-      SpaceCheck.run(brokers, preview.getPlan(), partitions);
+      SpaceCheck.run(brokers(), preview.getPlan(), partitions);
     }
     return preview;
+  }
+
+  /** Connects on the first call. Listing and verifying a backup need no cluster. */
+  private Brokers brokers() {
+    return new Brokers(admin(), requestTimeout());
   }
 
   private String newNameOf(String topic) {
@@ -315,9 +314,7 @@ public final class RestoreCommand extends ClientCommand {
     List<String> occupied;
     try {
       occupied =
-          new Brokers(admin(), requestTimeout())
-              .askLeader(Step.PREVIEW, 0, specOf(cut, List.of()))
-              .getOccupiedNamesList();
+          brokers().askLeader(Step.PREVIEW, 0, specOf(cut, List.of())).getOccupiedNamesList();
     } catch (CommandException | MillraceException e) {
       if (dryRun.isSet()) {
         return cut; // A dry run needs no cluster, and its preview reports this failure.
@@ -402,9 +399,9 @@ public final class RestoreCommand extends ClientCommand {
 
   private void restore(RestoreSpec spec, List<StoredPartition> partitions, Transfer transfer)
       throws IOException, InterruptedException {
-    var brokers = new Brokers(admin(), requestTimeout());
-    checkCluster(brokers, spec, partitions);
-    RestoreProgress planned = plan(brokers, Step.PLAN, spec);
+    Brokers brokers = brokers();
+    checkCluster(spec, partitions);
+    RestoreProgress planned = plan(Step.PLAN, spec);
     planned.getNoticesList().forEach(this::warn);
     RestorePlan plan = planned.getPlan();
     var upload =
@@ -425,9 +422,9 @@ public final class RestoreCommand extends ClientCommand {
     brokers.askLeader(Step.END, plan.getId(), RestoreSpec.getDefaultInstance());
   }
 
-  private static RestoreProgress plan(Brokers brokers, Step step, RestoreSpec spec)
+  private RestoreProgress plan(Step step, RestoreSpec spec)
       throws IOException, InterruptedException {
-    RestoreProgress progress = brokers.askLeader(step, 0, spec);
+    RestoreProgress progress = brokers().askLeader(step, 0, spec);
     List<String> occupied = progress.getOccupiedNamesList();
     if (!occupied.isEmpty()) {
       boolean hasOthers = occupied.size() < spec.getBackup().getImage().getTopicsCount();

@@ -37,7 +37,7 @@ public record ClusterFile(
     boolean allowFaults,
     boolean secure) {
 
-  public static final int VERSION = 1;
+  private static final int VERSION = 1;
   public static final int MAX_PORT = 65_535;
   private static final int HTTP_PORT_OFFSET = 100;
   private static final int KAFKA_PORT_OFFSET = 200;
@@ -76,6 +76,11 @@ public record ClusterFile(
   public ClusterFile {
     javaOptions = Objects.requireNonNullElse(javaOptions, List.of());
     settings = Objects.requireNonNullElse(settings, Map.of());
+  }
+
+  /** Describes a new cluster, which has no additional options or settings and allows no faults. */
+  public static ClusterFile of(String id, List<Member> brokers, String heap, boolean secure) {
+    return new ClusterFile(VERSION, id, brokers, heap, List.of(), Map.of(), false, secure);
   }
 
   /** Returns {@code bootstrap.servers} for Kafka clients. */

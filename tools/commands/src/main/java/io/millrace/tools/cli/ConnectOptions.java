@@ -60,15 +60,14 @@ public final class ConnectOptions {
   /** Creates a mixin whose fields picocli sets. */
   public ConnectOptions() {}
 
-  /** Creates options with the default timeout. A null {@code bootstrap} selects the default. */
-  public ConnectOptions(String bootstrap) {
-    this.bootstrap = bootstrap;
-    this.requestTimeout = Duration.ofSeconds(DEFAULT_TIMEOUT_SECONDS);
-  }
-
-  /** Returns options that do not wait for a broker which says that it is not ready. */
+  /**
+   * Returns options with the default timeout that do not wait for a broker which says that it is
+   * not ready. A null {@code bootstrap} selects the default.
+   */
   public static ConnectOptions forStatus(String bootstrap) {
-    var options = new ConnectOptions(bootstrap);
+    var options = new ConnectOptions();
+    options.bootstrap = bootstrap;
+    options.requestTimeout = Duration.ofSeconds(DEFAULT_TIMEOUT_SECONDS);
     options.waitsUntilReady = false;
     return options;
   }

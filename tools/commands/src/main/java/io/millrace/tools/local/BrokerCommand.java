@@ -196,17 +196,15 @@ public final class BrokerCommand extends BaseCommand {
                 ? "auth.enabled=true requires --admin USER"
                 : "--admin requires auth.enabled=true and cannot be used with --join");
       }
-      if (!config
-          .get(BrokerConfig.CLUSTER_BROKERS)
-          .containsKey(config.get(BrokerConfig.BROKER_ID))) {
+      int id = config.get(BrokerConfig.BROKER_ID);
+      if (!config.get(BrokerConfig.CLUSTER_BROKERS).containsKey(id)) {
         throw new CommandException(
-            "%s: cluster.brokers must include this broker as %d@host:port",
-            file.path, config.get(BrokerConfig.BROKER_ID));
+            "%s: cluster.brokers must include this broker as %d@host:port", file.path, id);
       }
-      if (DataDirectory.isFormatted(disk, config.get(BrokerConfig.DATA_DIR))) {
+      Path data = config.get(BrokerConfig.DATA_DIR);
+      if (DataDirectory.isFormatted(disk, data)) {
         throw new CommandException(
-            "%s is already formatted; start the broker or change data.dir",
-            config.get(BrokerConfig.DATA_DIR));
+            "%s is already formatted; start the broker or change data.dir", data);
       }
       Path secret = config.get(BrokerConfig.CLUSTER_SECRET_FILE);
       if (secret == null && config.get(BrokerConfig.CLUSTER_BROKERS).size() > 1) {

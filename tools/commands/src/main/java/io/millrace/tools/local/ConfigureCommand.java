@@ -22,7 +22,6 @@ import java.util.Collections;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Locale;
-import java.util.Map;
 import java.util.Set;
 import java.util.UUID;
 import picocli.CommandLine.Command;
@@ -97,8 +96,7 @@ final class ConfigureCommand extends Subcommand {
   @Override
   protected void run() throws IOException {
     String id = UUID.randomUUID().toString();
-    var cluster =
-        new ClusterFile(ClusterFile.VERSION, id, members(), "", List.of(), Map.of(), false, true);
+    var cluster = ClusterFile.of(id, members(), "", true);
     var home = new ClusterHome(directory.toAbsolutePath().normalize());
     if (Files.exists(home.directory())) {
       throw new CommandException(

@@ -177,16 +177,7 @@ public final class LocalCluster {
     DataDirectory.checkClusterId(clusterId);
     try (FileChannel lock = lock(home)) {
       if (!home.hasCluster()) {
-        new ClusterFile(
-                ClusterFile.VERSION,
-                clusterId,
-                members,
-                DEFAULT_HEAP,
-                List.of(),
-                Map.of(),
-                false,
-                secure)
-            .write(home.clusterFile());
+        ClusterFile.of(clusterId, members, DEFAULT_HEAP, secure).write(home.clusterFile());
       }
     }
   }

@@ -7,6 +7,7 @@ import io.millrace.tools.cli.Subcommand;
 import java.io.BufferedInputStream;
 import java.io.ByteArrayOutputStream;
 import java.io.IOException;
+import java.io.PrintStream;
 import java.nio.channels.Channels;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
@@ -74,14 +75,12 @@ final class LogsCommand extends Subcommand {
       lines.addAll(tail.readNew(maxLines));
     }
     lines.sort(Comparator.comparing(Line::time));
+    PrintStream out = context.terminal().out();
     for (Line line : lines.subList(Math.max(0, lines.size() - maxLines), lines.size())) {
-      context
-          .terminal()
-          .out()
-          .println(
-              output().format() == Output.Format.json
-                  ? Output.jsonLine(new TreeMap<>(Map.of("broker", line.broker, "line", line.text)))
-                  : "broker " + line.broker + " | " + line.text);
+      out.println(
+          output().format() == Output.Format.json
+              ? Output.jsonLine(new TreeMap<>(Map.of("broker", line.broker, "line", line.text)))
+              : "broker " + line.broker + " | " + line.text);
     }
   }
 

@@ -1,6 +1,7 @@
 package io.millrace.tools.partition;
 
 import com.google.protobuf.ByteString;
+import io.millrace.inspect.Formats;
 import io.millrace.protocol.message.EntriesDigest;
 import java.util.ArrayList;
 import java.util.Comparator;
@@ -26,17 +27,11 @@ record DigestComparison(long comparedFrom, long comparedTo, @Nullable Mismatch m
    *
    * @param groups the brokers grouped by digest, largest group first
    */
-  record Mismatch(
-      long firstIndex,
-      long nextIndex,
-      long firstOffset,
-      long nextOffset,
-      List<Set<Integer>> groups) {
+  record Mismatch(long firstIndex, long nextIndex, long firstOffset, List<Set<Integer>> groups) {
 
     @Override
     public String toString() {
-      List<String> sides = new ArrayList<>();
-      groups.forEach(group -> sides.add(group.toString().replaceAll("[\\[\\]]", "")));
+      List<String> sides = groups.stream().map(Formats::list).toList();
       String where =
           nextIndex - firstIndex == 1
               ? "entry " + firstIndex
@@ -80,11 +75,6 @@ record DigestComparison(long comparedFrom, long comparedTo, @Nullable Mismatch m
     List<Set<Integer>> sorted = new ArrayList<>(groups.values());
     sorted.sort((a, b) -> b.size() - a.size());
     EntriesDigest any = digests.values().iterator().next();
-    return new Mismatch(
-        range.first(),
-        range.next(),
-        any.getFirstOffset(),
-        any.getNextOffset(),
-        List.copyOf(sorted));
+    return new Mismatch(range.first(), range.next(), any.getFirstOffset(), List.copyOf(sorted));
   }
 }

@@ -11,6 +11,7 @@ import io.millrace.inspect.Calls;
 import io.millrace.inspect.Formats;
 import io.millrace.tools.cli.CommandException;
 import io.millrace.tools.cli.Progress;
+import io.millrace.tools.cli.Stopwatch;
 import io.millrace.tools.cli.Threads;
 import io.millrace.tools.cli.Waits;
 import java.io.IOException;
@@ -36,7 +37,7 @@ final class GroupConsumeRun {
   private final PrintingHandler handler;
   private final OutageCheck outages;
   private final boolean polls;
-  private final long startNanos = System.nanoTime();
+  private final Stopwatch elapsed = Stopwatch.start();
 
   GroupConsumeRun(
       MillraceClient client,
@@ -105,8 +106,8 @@ final class GroupConsumeRun {
   }
 
   private void monitor(GroupMember member, Progress progress) throws InterruptedException {
-    long activeNanos = startNanos;
-    long healthNanos = startNanos;
+    long activeNanos = elapsed.startNanos();
+    long healthNanos = elapsed.startNanos();
     long finished = 0;
     boolean assigned = false;
     String shownHealth = "";
@@ -147,11 +148,10 @@ final class GroupConsumeRun {
   }
 
   String summary(ConsumerStats stats) {
-    double seconds = Math.max((System.nanoTime() - startNanos) / 1e9, 1e-3);
     StringBuilder text =
         new StringBuilder(Formats.count(stats.handled(), "record"))
             .append(" handled, ")
-            .append(Formats.count(Math.round(stats.handled() / seconds)))
+            .append(Formats.count(elapsed.rate(stats.handled())))
             .append(" records/s");
     add(text, stats.failed(), "failed attempts");
     add(text, stats.deadLetters(), "dead letters");

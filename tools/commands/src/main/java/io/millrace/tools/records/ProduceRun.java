@@ -111,10 +111,6 @@ final class ProduceRun {
     return records + " records/s, " + Formats.bytes(elapsed.rate(bytes)) + "/s";
   }
 
-  Outcomes outcomes() {
-    return outcomes;
-  }
-
   void report(Output output) {
     if (output.isTable()) {
       progress.step("%s in %s, %s", outcomes, elapsed, throughput());

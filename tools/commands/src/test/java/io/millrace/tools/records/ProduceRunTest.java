@@ -111,7 +111,7 @@ class ProduceRunTest {
   void waitsForOutcomesThatArriveAfterTheFlush() {
     producer.onSend = index -> {};
     Future<?> result = Threads.start("test", () -> send("a\nb\nc\nd\n"));
-    await().until(() -> run.outcomes().sent() == 4);
+    await().until(() -> producer.sends.size() == 4);
     assertThat(result).isNotDone();
 
     producer.sends.get(3).completeExceptionally(new IllegalStateException("no outcome"));
@@ -127,7 +127,7 @@ class ProduceRunTest {
   void waitsForEarlierLinesBeforeReportingAMalformedOne() {
     producer.onSend = index -> {};
     Future<?> result = Threads.start("test", () -> send("a:1\nbad\na:3\n", "--key-separator=:"));
-    await().until(() -> run.outcomes().sent() == 1);
+    await().until(() -> producer.sends.size() == 1);
     assertThat(result).isNotDone();
 
     producer.ack(0);
@@ -148,7 +148,7 @@ class ProduceRunTest {
                 run.run(lines, options.parser("t", null), 0);
                 return null;
               });
-      await().until(() -> run.outcomes().sent() == 2);
+      await().until(() -> producer.sends.size() == 2);
 
       lines.stop();
 
