@@ -98,9 +98,6 @@ class BenchIT {
     assertThat(broker.get("cpuPercent").getAsDouble()).isPositive();
     assertThat(broker.get("threads").getAsInt()).isPositive();
     assertThat(broker.get("rssMib").getAsDouble()).isGreaterThan(20);
-    assertThat(broker.get("heapMib").getAsDouble()).isPositive();
-    assertThat(broker.get("waitsPerSecond").getAsDouble()).isPositive();
-    assertThat(json.getAsJsonArray("idleRequests").toString()).contains("\"RAFT\"");
     assertThat(json.get("affectedPartitions").getAsInt()).isPositive();
 
     assertThat(json.get("failoverMaxMillis").getAsDouble()).isPositive();

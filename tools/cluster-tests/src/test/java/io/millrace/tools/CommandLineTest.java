@@ -83,7 +83,6 @@ class CommandLineTest {
         Arguments.of("load --keys 99999999999", "'99999999999' is not a"),
         Arguments.of("load --size 1.5k", "'1.5k' is not a size"),
         Arguments.of("load --linger 1h", "--linger must be between 0 and 1m"),
-        Arguments.of("bench consume --prefetch 0", "--prefetch must be at least 1"),
         Arguments.of("bench consume --count -4", "--count must be at least 1"),
         Arguments.of("bench produce --warm-up NaN", "'NaN' is not a finite number"),
         Arguments.of("dlq show t.g.dlq --count 0", "--count 0 is below 1; omit it"),

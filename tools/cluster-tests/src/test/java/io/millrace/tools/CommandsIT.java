@@ -454,7 +454,7 @@ class CommandsIT {
     Path report = cluster.home().resolve("report");
     LocalCluster local = LocalCluster.open(new ClusterHome(cluster.home()));
     String command =
-        "bench compare --rate 200,backlog --backlog 3000 --size 16 --partitions 2 --replicas 1 --keys on --fsync off --pairs 2 --duration 200ms --warm-up 0 --output json --kafka %s --kafka-pids %d --report %s";
+        "bench compare --rate 200,backlog --backlog 3000 --size 16 --partitions 2 --replicas 1 --fsync off --pairs 2 --duration 200ms --warm-up 0 --output json --kafka %s --kafka-pids %d --report %s";
 
     JsonElement rows =
         cluster.json(
@@ -464,12 +464,6 @@ class CommandsIT {
 
     assertThat(rows.getAsJsonArray())
         .map(JsonElement::getAsJsonObject)
-        .anySatisfy(
-            row -> {
-              assertThat(row.get("metric").getAsString()).isEqualTo("roundsPerRecord");
-              assertThat(row.get("millrace").getAsDouble()).isPositive();
-            })
-        .filteredOn(row -> !row.get("metric").getAsString().matches("rounds.*|.*PerRound"))
         .allSatisfy(row -> assertThat(row.getAsJsonArray("kafkaRuns")).hasSize(2))
         .filteredOn(
             row -> row.get("millrace").getAsDouble() > 0 && row.get("kafka").getAsDouble() > 0)
@@ -479,8 +473,7 @@ class CommandsIT {
             "ackP50Millis",
             "ackP999Millis",
             "ackMaxMillis",
-            "endToEndP99Millis",
-            "joinMillis");
+            "endToEndP99Millis");
     assertThat(report.resolve("latency.svg"))
         .content()
         .containsOnlyOnce("Slowest ack")

@@ -4,7 +4,6 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
 import io.millrace.tools.cli.ExitCodes;
-import java.util.List;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.extension.RegisterExtension;
 
@@ -152,10 +151,8 @@ class QueueCommandIT {
 
   @Test
   void benchmarkCountsEveryRecordAndCleansUp() {
-    for (String mode : List.of("--ordered", "--lone")) {
-      assertThat(run("bench queue --count 20 --warm-up 0 --output plain " + mode).lines())
-          .contains("records\t20");
-    }
+    assertThat(run("bench queue --count 20 --warm-up 0 --output plain").lines())
+        .contains("records\t20");
     assertThat(run("topic list")).doesNotContain("bench");
   }
 

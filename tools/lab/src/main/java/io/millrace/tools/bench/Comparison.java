@@ -4,6 +4,7 @@ import java.util.ArrayList;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.Set;
 
 /** The runs of one scenario on both systems. Runs with the same index form a pair. */
 record Comparison(Scenario scenario, Runs millrace, Runs kafka) {
@@ -21,9 +22,10 @@ record Comparison(Scenario scenario, Runs millrace, Runs kafka) {
     }
   }
 
-  /** Returns the metrics that were measured for Millrace. Kafka may lack some. */
+  /** Returns the metrics that were measured for both systems. */
   List<Metric> metrics() {
-    return millrace.results().get(0).keySet().stream().sorted().toList();
+    Set<Metric> ofKafka = kafka.results().get(0).keySet();
+    return millrace.results().get(0).keySet().stream().filter(ofKafka::contains).sorted().toList();
   }
 
   /** Returns whether a system kept up. If not, its latency grows with the length of the run. */
@@ -38,7 +40,7 @@ record Comparison(Scenario scenario, Runs millrace, Runs kafka) {
 
   private Map<String, Object> row(Metric metric, boolean withRuns) {
     double ours = millrace.median(metric);
-    Double theirs = kafka.results().get(0).containsKey(metric) ? kafka.median(metric) : null;
+    double theirs = kafka.median(metric);
     List<String> overloaded = new ArrayList<>();
     if (!sustained(millrace)) {
       overloaded.add("millrace");
@@ -46,8 +48,7 @@ record Comparison(Scenario scenario, Runs millrace, Runs kafka) {
     if (!sustained(kafka)) {
       overloaded.add("kafka");
     }
-    boolean comparable =
-        theirs != null && theirs > 0 && (overloaded.isEmpty() || metric == Metric.THROUGHPUT);
+    boolean comparable = theirs > 0 && (overloaded.isEmpty() || metric == Metric.THROUGHPUT);
     var row = new LinkedHashMap<String, Object>();
     row.put("scenario", scenario.toString());
     row.put("metric", metric.key);
@@ -57,7 +58,7 @@ record Comparison(Scenario scenario, Runs millrace, Runs kafka) {
     row.put("overloaded", overloaded);
     if (withRuns) {
       row.put("millraceRuns", millrace.values(metric));
-      row.put("kafkaRuns", theirs == null ? List.of() : kafka.values(metric));
+      row.put("kafkaRuns", kafka.values(metric));
     }
     return row;
   }

@@ -19,20 +19,14 @@ import picocli.CommandLine.Option;
  */
 @Command(name = "consume", description = "Measure read throughput from the start of a topic.")
 final class ConsumeBench extends ThroughputBench {
+  private static final Prefetch PREFETCH = Prefetch.of(100_000).withMaxPollRecords(25_000);
 
   @Option(names = "--count", paramLabel = "N", description = "Number of records. Default: all")
   private Long records;
 
-  @Option(
-      names = "--prefetch",
-      paramLabel = "N",
-      description = "Number of records to fetch ahead. Default: ${DEFAULT-VALUE}")
-  private int prefetch = 100_000;
-
   @Override
   void measure() throws InterruptedException {
     Quantities.requireAtLeast("--count", records, 1L);
-    Quantities.requireAtLeast("--prefetch", prefetch, 1);
     var target = Topics.existing(admin(), topic, requestTimeout());
     var partitions = Offsets.partitions(target);
     var starts = Offsets.list(client(), partitions, OffsetSpec.earliest());
@@ -44,14 +38,13 @@ final class ConsumeBench extends ThroughputBench {
           "topic %s has only %,d records; fill it with: bin/millrace bench produce %s",
           topic, available, topic);
     }
-    Prefetch ahead = Prefetch.of(prefetch).withMaxPollRecords(prefetch / 4 + 1);
     try (Trial trial = newTrial(ProducerConfig.builder().build());
-        var reader = client().reader(ReaderConfig.builder().prefetch(ahead).build())) {
+        var reader = client().reader(ReaderConfig.builder().prefetch(PREFETCH).build())) {
       reader.assign(partitions);
       Driver.Receiver receiver = (timeout, action) -> poll(reader, timeout, action);
       Trial.Phase measured =
           readAfterWarmUp(count, part -> trial.read(receiver, part, requestTimeout()));
-      output().fields(fields("consume", target, measured, measured.latencyMicros()));
+      output().fields(fields("consume", target, measured));
     }
   }
 

@@ -3,12 +3,10 @@ package io.millrace.tools.bench;
 import io.millrace.client.producer.ProducerConfig;
 import io.millrace.inspect.Formats;
 import io.millrace.tools.cli.CommandException;
-import io.millrace.tools.cli.Stopwatch;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
-import java.util.OptionalLong;
 import java.util.UUID;
 
 /**
@@ -69,9 +67,9 @@ final class Contender implements AutoCloseable {
     requireSpace(scenario.backlog() * scenario.valueBytes() * scenario.replicas(), "--backlog");
     trial.startSending(
         driver.sender(topic, scenario.partitions(), config),
-        new Trial.Load(scenario.valueBytes(), scenario.keyed() ? Long.MAX_VALUE : 0));
+        new Trial.Load(scenario.valueBytes(), true));
     trial.sendToEach(scenario.partitions());
-    if (scenario.backlog() == 0 && scenario.consumed()) {
+    if (scenario.backlog() == 0) {
       trial.consumeInBackground(() -> driver.receiver(topic, uniqueName()));
     }
     trial.send(scenario.backlog() - trial.acked(), ThroughputBench.NO_TIME_LIMIT, Scenario.PEAK);
@@ -112,7 +110,6 @@ final class Contender implements AutoCloseable {
   }
 
   private Map<Metric, Double> stream(Duration duration) throws InterruptedException {
-    OptionalLong roundsBefore = driver.rounds(topic);
     long batchesBefore = trial.batches();
     CpuMeter.Sample start = meter.sample();
     if (scenario.hasFixedRate()) {
@@ -123,41 +120,27 @@ final class Contender implements AutoCloseable {
     Trial.Phase run = trial.send(Long.MAX_VALUE, duration, scenario.rate());
     Map<Metric, Double> metrics = meter.since(start, run.records());
     bytesPerSecond = 1e9 * run.bytes() * scenario.replicas() / run.nanos();
-    if (scenario.keyed() && scenario.partitions() >= BatchCounter.MIN_PARTITIONS) {
+    if (scenario.partitions() >= BatchCounter.MIN_PARTITIONS) {
       long batches = Math.max(1, trial.batches() - batchesBefore);
       metrics.put(Metric.BATCH_RECORDS, (double) run.records() / batches);
-    }
-    if (roundsBefore.isPresent()) {
-      double rounds = driver.rounds(topic).orElseThrow() - roundsBefore.getAsLong();
-      metrics.put(Metric.ROUNDS, rounds / run.records());
-      if (metrics.containsKey(Metric.BROKER_CPU)) {
-        metrics.put(Metric.ROUND_CPU, metrics.get(Metric.BROKER_CPU) * run.records() / rounds);
-      }
     }
     if (scenario.hasFixedRate()) { // At peak, latency only reflects the buffer size.
       metrics.put(Metric.ACK_P50, run.latencyMicros().getValueAtPercentile(50) / 1e3);
       metrics.put(Metric.ACK_P99, run.latencyMicros().getValueAtPercentile(99) / 1e3);
       metrics.put(Metric.ACK_P999, run.latencyMicros().getValueAtPercentile(99.9) / 1e3);
       metrics.put(Metric.ACK_MAX, run.latencyMicros().getMaxValue() / 1e3);
-      if (scenario.consumed()) {
-        metrics.put(Metric.END_TO_END_P50, run.endToEndMicros().getValueAtPercentile(50) / 1e3);
-        metrics.put(Metric.END_TO_END_P99, run.endToEndMicros().getValueAtPercentile(99) / 1e3);
-      }
+      metrics.put(Metric.END_TO_END_P50, run.endToEndMicros().getValueAtPercentile(50) / 1e3);
+      metrics.put(Metric.END_TO_END_P99, run.endToEndMicros().getValueAtPercentile(99) / 1e3);
     }
     return metrics;
   }
 
   private Map<Metric, Double> readBacklog() {
-    Stopwatch joining = Stopwatch.start();
     try (Driver.Receiver receiver = driver.receiver(topic, uniqueName())) {
       long first = trial.read(receiver, 1, config.deliveryTimeout()).records();
-      double joinMillis = joining.nanos() / 1e6;
       CpuMeter.Sample start = meter.sample();
       long wanted = Math.max(1, (long) (trial.acked() * MEASURED_BACKLOG) - first);
-      Map<Metric, Double> metrics =
-          meter.since(start, trial.read(receiver, wanted, config.deliveryTimeout()).records());
-      metrics.put(Metric.JOIN, joinMillis);
-      return metrics;
+      return meter.since(start, trial.read(receiver, wanted, config.deliveryTimeout()).records());
     }
   }
 

@@ -2,7 +2,6 @@ package io.millrace.tools.bench;
 
 import io.millrace.client.producer.ProducerConfig;
 import java.time.Duration;
-import java.util.OptionalLong;
 import java.util.function.Consumer;
 
 /** Adapts the client of one system, so that the same {@link Trial} code measures both. */
@@ -12,11 +11,6 @@ interface Driver {
   void createTopic(String topic, Scenario scenario) throws InterruptedException;
 
   void deleteTopic(String topic) throws InterruptedException;
-
-  /** Returns the number of Raft entries in the topic's partitions, if the system uses Raft. */
-  default OptionalLong rounds(String topic) throws InterruptedException {
-    return OptionalLong.empty();
-  }
 
   /** Returns the free disk space of the broker that has the least. */
   long freeBytes() throws InterruptedException;

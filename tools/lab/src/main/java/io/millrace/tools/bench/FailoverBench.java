@@ -1,11 +1,9 @@
 package io.millrace.tools.bench;
 
 import io.millrace.client.MillraceClient;
-import io.millrace.client.admin.FsyncPolicy;
 import io.millrace.client.admin.TopicDescription;
 import io.millrace.client.admin.TopicSpec;
 import io.millrace.inspect.Calls;
-import io.millrace.inspect.Formats;
 import io.millrace.tools.cli.CommandException;
 import io.millrace.tools.cli.Output.Rows;
 import io.millrace.tools.cli.Progress;
@@ -48,15 +46,6 @@ final class FailoverBench extends Subcommand {
   @Option(names = "--runs", paramLabel = "N", description = "Run count. Default: ${DEFAULT-VALUE}")
   private int runs = 20;
 
-  @Option(
-      names = "--fsync",
-      paramLabel = "POLICY",
-      description = "The topic's fsync policy: always, interval or os. Default: always")
-  private FsyncPolicy fsync = FsyncPolicy.ALWAYS;
-
-  @Option(names = "--keep", description = "Keep the topic even if all runs succeed.")
-  private boolean keep;
-
   @Override
   protected void run() throws IOException, InterruptedException {
     Quantities.requireAtLeast("--runs", runs, 1);
@@ -70,15 +59,13 @@ final class FailoverBench extends Subcommand {
     context.onSignal(() -> stopped = true, SIGNAL_GRACE);
     String name = "bench-failover-" + UUID.randomUUID().toString().substring(0, 8);
     try (MillraceClient client = cluster.connect(options.limit)) {
-      var spec = TopicSpec.builder(name).partitions(1).replicas(REPLICAS).fsync(fsync).build();
+      var spec = TopicSpec.of(name, 1, REPLICAS);
       TopicDescription topic = Calls.await(client.admin().createTopic(spec), options.limit);
       List<FailoverRun.Result> results = measure(cluster, client, topic);
       if (results.stream().anyMatch(result -> !result.violations().isEmpty())) {
         throw new CommandException("verification failed; topic %s is kept for inspection", name);
       }
-      if (!keep) {
-        Calls.await(client.admin().deleteTopic(name), options.limit);
-      }
+      Calls.await(client.admin().deleteTopic(name), options.limit);
       if (results.size() < runs) {
         throw new SignalException("after %d of %d runs", results.size(), runs);
       }
@@ -121,7 +108,6 @@ final class FailoverBench extends Subcommand {
     var fields = new LinkedHashMap<String, Object>();
     fields.put("bench", "failover");
     fields.put("fault", options.fault);
-    fields.put("fsync", Formats.of(fsync));
     fields.put("rate", options.rate);
     fields.put("valueBytes", FailoverRun.VALUE_BYTES);
     fields.put("runsDone", results.size());

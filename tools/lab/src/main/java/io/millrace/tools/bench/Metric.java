@@ -16,16 +16,10 @@ enum Metric {
   END_TO_END_P50("endToEndP50Millis"),
   /** End-to-end latency, p99, in ms. */
   END_TO_END_P99("endToEndP99Millis"),
-  /** Time to a new group's first record, in ms. */
-  JOIN("joinMillis"),
   /** The mean size of the producer's batches, in records; see {@link BatchCounter}. */
   BATCH_RECORDS("recordsPerBatch"),
   /** CPU time of all brokers per record, in microseconds. */
   BROKER_CPU("brokerCpuMicros"),
-  /** Raft entries per record, including offset commits. Millrace only. */
-  ROUNDS("roundsPerRecord"),
-  /** CPU time of all brokers per Raft entry, in microseconds. Millrace only. */
-  ROUND_CPU("brokerCpuMicrosPerRound"),
   /** CPU time of the clients per record, in microseconds. */
   CLIENT_CPU("clientCpuMicros"),
   /** The part of the brokers' and clients' CPU time that their JIT compilers took, in percent. */

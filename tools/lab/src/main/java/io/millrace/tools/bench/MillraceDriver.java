@@ -8,14 +8,8 @@ import io.millrace.client.producer.ProducerConfig;
 import io.millrace.client.producer.ProducerRecord;
 import io.millrace.inspect.Calls;
 import io.millrace.inspect.ClusterOperations;
-import io.millrace.protocol.message.BrokerStatusResponse;
 import io.millrace.tools.topic.Topics;
 import java.time.Duration;
-import java.util.ArrayList;
-import java.util.HashMap;
-import java.util.List;
-import java.util.Map;
-import java.util.OptionalLong;
 import java.util.function.Consumer;
 
 /** Drives Millrace through its native client. */
@@ -44,32 +38,15 @@ record MillraceDriver(MillraceClient client, Duration requestTimeout) implements
   }
 
   @Override
-  public OptionalLong rounds(String topic) throws InterruptedException {
-    Map<Integer, Long> lastIndexes = new HashMap<>();
-    statuses().stream()
-        .flatMap(status -> status.getReplicasList().stream())
-        .filter(replica -> replica.getTopic().equals(topic))
-        .forEach(each -> lastIndexes.merge(each.getPartition(), each.getLastIndex(), Math::max));
-    return OptionalLong.of(lastIndexes.values().stream().mapToLong(Long::longValue).sum());
-  }
-
-  @Override
   public long freeBytes() throws InterruptedException {
-    return statuses().stream()
-        .mapToLong(status -> status.getDisk().getFreeBytes())
-        .min()
-        .orElse(Long.MAX_VALUE);
-  }
-
-  private List<BrokerStatusResponse> statuses() throws InterruptedException {
-    List<BrokerStatusResponse> statuses = new ArrayList<>();
+    long least = Long.MAX_VALUE;
     for (var broker : Calls.await(client.admin().describeCluster(), requestTimeout).brokers()) {
       if (broker.reachable()) {
         var status = ClusterOperations.of(client.admin()).brokerStatus(broker.id());
-        statuses.add(Calls.await(status, requestTimeout));
+        least = Math.min(least, Calls.await(status, requestTimeout).getDisk().getFreeBytes());
       }
     }
-    return statuses;
+    return least;
   }
 
   @Override

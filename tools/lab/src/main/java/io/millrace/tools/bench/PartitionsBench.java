@@ -10,9 +10,7 @@ import io.millrace.common.ErrorCode;
 import io.millrace.common.MillraceException;
 import io.millrace.common.TopicPartition;
 import io.millrace.inspect.Calls;
-import io.millrace.inspect.ClusterOperations;
 import io.millrace.inspect.Formats;
-import io.millrace.protocol.message.BrokerStatusResponse;
 import io.millrace.tools.cli.CommandException;
 import io.millrace.tools.cli.ConnectOptions;
 import io.millrace.tools.cli.Output.Rows;
@@ -88,9 +86,6 @@ final class PartitionsBench extends Subcommand {
       description = "Time limit for each phase. Default: ${DEFAULT-VALUE}")
   private Duration limit;
 
-  @Option(names = "--keep", description = "Keep the topics.")
-  private boolean keep;
-
   private final List<String> topics = new ArrayList<>();
   private final Map<String, Object> fields = new LinkedHashMap<>();
   private LocalCluster cluster;
@@ -103,7 +98,7 @@ final class PartitionsBench extends Subcommand {
     Quantities.requireAtLeast("--timeout", limit, Duration.ofSeconds(1));
     cluster = LocalCluster.open(context.localHome());
     cluster.requireAllRunning(REPLICAS);
-    if (!Files.isReadable(Path.of("/proc/self/io"))) {
+    if (!Files.isReadable(Path.of("/proc/self/stat"))) {
       throw new CommandException("bench partitions requires Linux's /proc file system");
     }
     cluster.awaitInSync(limit);
@@ -117,7 +112,7 @@ final class PartitionsBench extends Subcommand {
             MillraceClient.connect(cluster.clientConfig(cluster.file().addresses()).build());
         var producer = client.producer()) {
       measureCreation(control.admin(), producer);
-      measureIdle(control.admin());
+      measureIdle();
       if (kill) {
         measureFailover(control.admin(), producer);
       }
@@ -144,33 +139,20 @@ final class PartitionsBench extends Subcommand {
     fields.put("ackedOnEachMillis", sendToEach(producer, all, elapsed));
   }
 
-  private void measureIdle(Admin admin) throws IOException, InterruptedException {
+  private void measureIdle() throws IOException, InterruptedException {
     progress().step("measuring the idle cost takes " + Formats.duration(settle.plus(idle)));
     Waits.until(settle, this::failIfStopped);
-    Map<Integer, ProcessSample> processesBefore = sampleProcesses();
-    var statusesBefore = new HashMap<Integer, BrokerStatusResponse>();
-    for (int id : cluster.file().ids()) {
-      statusesBefore.put(id, status(admin, id));
-    }
+    Map<Integer, ProcessSample> before = sampleProcesses();
     Waits.until(idle, this::failIfStopped);
-    Map<Integer, ProcessSample> processesAfter = sampleProcesses();
+    Map<Integer, ProcessSample> after = sampleProcesses();
 
     var usages = new ArrayList<Map<String, Object>>();
-    var requests = Rows.of("broker", "request", "perSecond");
     for (int id : cluster.file().ids()) {
-      var traffic = new BrokerTraffic(statusesBefore.get(id), status(admin, id));
       var usage = new LinkedHashMap<String, Object>(Map.of("broker", id));
-      usage.putAll(processesAfter.get(id).usageSince(processesBefore.get(id)));
-      usage.putAll(traffic.usage());
+      usage.putAll(after.get(id).usageSince(before.get(id)));
       usages.add(usage);
-      traffic.requestRates().forEach((kind, rate) -> requests.add(id, kind, rate));
     }
     fields.put("idle", Rows.from(usages));
-    fields.put("idleRequests", requests);
-  }
-
-  private BrokerStatusResponse status(Admin admin, int broker) throws InterruptedException {
-    return Calls.await(ClusterOperations.of(admin).brokerStatus(broker), limit);
   }
 
   private Map<Integer, ProcessSample> sampleProcesses() throws IOException {
@@ -271,10 +253,6 @@ final class PartitionsBench extends Subcommand {
   }
 
   private void deleteTopics() throws IOException, InterruptedException {
-    if (keep) {
-      progress().step("keeping " + String.join(", ", topics));
-      return;
-    }
     try (MillraceClient client = cluster.connect(limit)) {
       for (String topic : topics) {
         awaitAllowing(ErrorCode.UNKNOWN_TOPIC, client.admin().deleteTopic(topic));

@@ -14,14 +14,8 @@ import java.util.regex.Pattern;
  * The resource counters of a process, read from {@code /proc}; see proc(5). Linux only.
  *
  * @param nanos the {@link System#nanoTime} of the sample
- * @param threadStatus the contents of each thread's status file
  */
-record ProcessSample(
-    long nanos,
-    double cpuSeconds,
-    long rssKib,
-    long diskWriteBytes,
-    Map<Path, String> threadStatus) {
+record ProcessSample(long nanos, double cpuSeconds, long rssKib, long threads) {
   /** USER_HZ, which is 100 on all platforms that Java supports. */
   private static final double TICKS_PER_SECOND = 100;
 
@@ -32,21 +26,28 @@ record ProcessSample(
   /** Samples the process whose {@code /proc/PID} directory is given. */
   static ProcessSample take(Path process, long nanos) throws IOException {
     double cpuSeconds = cpuSeconds(Files.readString(process.resolve("stat")));
-    long rssKib = field(Files.readString(process.resolve("status")), "VmRSS");
-    long written = field(Files.readString(process.resolve("io")), "write_bytes");
-    return new ProcessSample(nanos, cpuSeconds, rssKib, written, threads(process, "status"));
+    String status = Files.readString(process.resolve("status"));
+    return new ProcessSample(nanos, cpuSeconds, field(status, "VmRSS"), field(status, "Threads"));
   }
 
   /** Returns the CPU seconds of each thread of a JVM's JIT compiler. Idle ones may exit. */
   static Map<Path, Double> compilerSeconds(Path process) throws IOException {
     var seconds = new HashMap<Path, Double>();
-    threads(process, "stat")
-        .forEach(
-            (thread, stat) -> {
-              if (stat.contains(" CompilerThre)")) { // Linux truncates the name.
-                seconds.put(thread, cpuSeconds(stat));
-              }
-            });
+    try (var threads = Files.newDirectoryStream(process.resolve("task"))) {
+      for (Path thread : threads) {
+        try {
+          String stat = Files.readString(thread.resolve("stat"));
+          if (stat.contains(" CompilerThre)")) { // Linux truncates the name.
+            seconds.put(thread, cpuSeconds(stat));
+          }
+        } catch (IOException e) {
+          // A thread may exit after it was listed.
+          if (Files.exists(thread.resolve("stat"))) {
+            throw e;
+          }
+        }
+      }
+    }
     return seconds;
   }
 
@@ -54,24 +55,6 @@ record ProcessSample(
     String[] fields = stat.substring(stat.lastIndexOf(')') + 1).strip().split(" +");
     long ticks = Long.parseLong(fields[USER_TICKS]) + Long.parseLong(fields[SYSTEM_TICKS]);
     return ticks / TICKS_PER_SECOND;
-  }
-
-  /** Returns the contents of one file of each thread. */
-  private static Map<Path, String> threads(Path process, String file) throws IOException {
-    var contents = new HashMap<Path, String>();
-    try (var threads = Files.newDirectoryStream(process.resolve("task"))) {
-      for (Path thread : threads) {
-        try {
-          contents.put(thread, Files.readString(thread.resolve(file)));
-        } catch (IOException e) {
-          // A thread may exit after it was listed.
-          if (Files.exists(thread.resolve(file))) {
-            throw e;
-          }
-        }
-      }
-    }
-    return contents;
   }
 
   private static long field(String text, String name) {
@@ -88,21 +71,8 @@ record ProcessSample(
     var usage = new LinkedHashMap<String, Object>();
     usage.put("seconds", seconds);
     usage.put("cpuPercent", 100 * (cpuSeconds - earlier.cpuSeconds) / seconds);
-    usage.put("threads", threadStatus.size());
+    usage.put("threads", threads);
     usage.put("rssMib", rssKib / 1024.0);
-    usage.put("waitsPerSecond", increase(earlier, "voluntary_ctxt_switches") / seconds);
-    usage.put("preemptionsPerSecond", increase(earlier, "nonvoluntary_ctxt_switches") / seconds);
-    usage.put("diskWriteKib", (diskWriteBytes - earlier.diskWriteBytes) / 1024);
     return usage;
-  }
-
-  /** Sums the increase of a counter over the threads that are still alive. */
-  private long increase(ProcessSample earlier, String counter) {
-    long sum = 0;
-    for (var thread : threadStatus.entrySet()) {
-      String before = earlier.threadStatus.get(thread.getKey());
-      sum += field(thread.getValue(), counter) - (before == null ? 0 : field(before, counter));
-    }
-    return sum;
   }
 }

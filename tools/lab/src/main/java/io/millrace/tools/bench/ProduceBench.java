@@ -47,11 +47,11 @@ final class ProduceBench extends ThroughputBench {
     ProducerConfig config = producerOptions.config(connect.requestTimeout());
     var target = topicOptions.ensure(admin(), topic, requestTimeout());
     try (Trial trial = newTrial(config)) {
-      trial.startSending(sender(config), new Trial.Load((int) size, 0));
+      trial.startSending(sender(config), new Trial.Load((int) size, false));
       trial.send(warmUpRecords(records), NO_TIME_LIMIT, rate);
       Trial.Phase measured = trial.send(records - trial.acked(), NO_TIME_LIMIT, rate);
 
-      Map<String, Object> fields = fields("produce", target, measured, measured.latencyMicros());
+      Map<String, Object> fields = fields("produce", target, measured);
       fields.put("batchBytes", config.batchBytes());
       fields.put("lingerMillis", config.linger().toMillis());
       fields.put("compression", Formats.of(config.compression()));

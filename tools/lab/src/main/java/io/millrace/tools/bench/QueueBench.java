@@ -11,7 +11,6 @@ import io.millrace.tools.cli.Waits;
 import io.millrace.tools.records.Outcomes;
 import io.millrace.tools.records.ProducerOptions;
 import io.millrace.tools.topic.TopicSettingsOptions;
-import java.time.Duration;
 import java.util.List;
 import java.util.Map;
 import java.util.function.Consumer;
@@ -29,7 +28,7 @@ import picocli.CommandLine.Option;
     description = {
       "Measure how fast one consumer drains a queue, acknowledging each record.",
       "Uses a temporary topic whose name starts with TOPIC, with one partition by default. Latency"
-          + " is from the ack to its confirmation, or with --lone from the send to the consumer."
+          + " is from the ack to its confirmation."
     })
 final class QueueBench extends ThroughputBench {
   private static final int REPLICAS = 3;
@@ -42,8 +41,7 @@ final class QueueBench extends ThroughputBench {
   @Option(
       names = "--count",
       paramLabel = "N",
-      description =
-          "Number of records. Default: 300000; 20000 below a prefetch of 100; 2000 with --lone")
+      description = "Number of records. Default: 300000; 20000 below a prefetch of 100")
   private Long records;
 
   @Option(
@@ -59,44 +57,24 @@ final class QueueBench extends ThroughputBench {
       description = "Maximum unacknowledged records. Default: ${DEFAULT-VALUE}")
   private int prefetch = 1_000;
 
-  @Option(names = "--ordered", description = "Use a queue that keeps each key in order.")
-  private boolean ordered;
-
-  @Option(
-      names = "--keys",
-      paramLabel = "N",
-      description = "Number of keys with --ordered. Default: ${DEFAULT-VALUE}")
-  private int keys = 10_000;
-
-  @Option(
-      names = "--lone",
-      description = "Send one record at a time, to an empty queue and a waiting consumer.")
-  private boolean lone;
-
   @Override
   void measure() throws InterruptedException {
     settings.validate();
     Quantities.requireAtLeast("--count", records, 1L);
-    Quantities.requireAtLeast("--keys", keys, 1);
     Quantities.requireInRange("--prefetch", prefetch, 1, 100_000);
-    Quantities.requireInRange(
-        "--size", size, lone ? Long.BYTES : 0L, (long) ProducerOptions.MAX_RECORD_BYTES);
+    Quantities.requireInRange("--size", size, 0L, (long) ProducerOptions.MAX_RECORD_BYTES);
     if (records == null) {
-      records = lone ? 2_000L : prefetch < 100 ? 20_000L : 300_000L;
+      records = prefetch < 100 ? 20_000L : 300_000L;
     }
     topic += "-" + System.currentTimeMillis();
-    QueueSpec queue = QueueSpec.builder(topic, topic).ordered(ordered).build();
+    QueueSpec queue = QueueSpec.builder(topic, topic).build();
     int brokers = await(admin().describeCluster()).brokers().size();
     var target =
         await(admin().createTopic(settings.spec(topic, 1, brokers >= REPLICAS ? REPLICAS : 1)));
     try {
       await(admin().queues().create(queue));
-      Trial.Phase measured = sendAndDrain();
-      var latency = lone ? measured.endToEndMicros() : measured.latencyMicros();
-      Map<String, Object> fields = fields("queue", target, measured, latency);
+      Map<String, Object> fields = fields("queue", target, sendAndDrain());
       fields.put("prefetch", prefetch);
-      fields.put("ordered", ordered);
-      fields.put("lone", lone);
       output().fields(fields);
     } finally {
       for (String name : await(admin().listTopics())) {
@@ -108,18 +86,12 @@ final class QueueBench extends ThroughputBench {
   }
 
   private Trial.Phase sendAndDrain() throws InterruptedException {
-    var builder = ProducerConfig.builder();
-    ProducerConfig config = (lone ? builder.linger(Duration.ZERO) : builder).build();
+    ProducerConfig config = ProducerConfig.builder().build();
     try (var consumer =
             client().queueConsumer(QueueConsumerConfig.builder(topic).prefetch(prefetch).build());
         Trial trial = newTrial(config)) {
       Driver.Receiver receiver = (timeout, action) -> acknowledge(consumer.poll(timeout), action);
-      trial.startSending(sender(config), new Trial.Load((int) size, ordered ? keys : 0));
-      if (lone) {
-        trial.consumeInBackground(() -> receiver);
-        trial.sendOneByOne(warmUpRecords(records));
-        return trial.sendOneByOne(records - trial.acked());
-      }
+      trial.startSending(sender(config), new Trial.Load((int) size, false));
       trial.send(records, NO_TIME_LIMIT, 0);
       return readAfterWarmUp(records, part -> drain(trial, receiver, part));
     }
@@ -146,11 +118,7 @@ final class QueueBench extends ThroughputBench {
     for (QueueRecord<byte[], byte[]> record : polled) {
       action.accept(record.value());
       Stopwatch waiting = Stopwatch.start();
-      if (lone) {
-        record.ack().join(); // Otherwise the next record would wait for the fsync of this ack.
-      } else {
-        acks.track(record.ack(), (done, error) -> ackMicros.recordValue(waiting.nanos() / 1_000));
-      }
+      acks.track(record.ack(), (done, error) -> ackMicros.recordValue(waiting.nanos() / 1_000));
     }
     return polled.size();
   }

@@ -4,21 +4,12 @@ import io.millrace.inspect.Formats;
 import io.millrace.protocol.topic.TopicSetting;
 
 /**
- * One workload of {@code bench compare}.
+ * One workload of {@code bench compare}. Its records have keys, and a consumer group reads them.
  *
  * @param rate records per second, or {@link #PEAK}
  * @param backlog the number of records to store and then read, or 0 to produce during the runs
- * @param consumed whether a consumer group reads the records
  */
-record Scenario(
-    int rate,
-    long backlog,
-    int valueBytes,
-    int partitions,
-    int replicas,
-    boolean keyed,
-    Fsync fsync,
-    boolean consumed) {
+record Scenario(int rate, long backlog, int valueBytes, int partitions, int replicas, Fsync fsync) {
   static final int PEAK = 0;
 
   /** Which brokers fsync before the ack. */
@@ -59,7 +50,7 @@ record Scenario(
         backlog > 0 ? "backlog" : load,
         Formats.bytes(valueBytes),
         Formats.count(partitions, "partition"),
-        keyed ? "keyed" : "keyless",
-        fsync.description + (consumed ? "" : ", producer only"));
+        "keyed",
+        fsync.description);
   }
 }

@@ -10,11 +10,6 @@ import picocli.CommandLine.Option;
 final class ScenarioOptions {
   private static final long MAX_VALUE_BYTES = 512 << 10;
 
-  enum Toggle {
-    off,
-    on
-  }
-
   @Option(
       names = "--rate",
       split = ",",
@@ -27,25 +22,12 @@ final class ScenarioOptions {
   private List<Integer> partitionCounts = List.of(12);
 
   @Option(
-      names = "--keys",
-      split = ",",
-      paramLabel = "on|off",
-      description = "Whether records have keys. Default: on")
-  private List<Toggle> keys = List.of(Toggle.on);
-
-  @Option(
       names = "--fsync",
       split = ",",
       paramLabel = "on|off|millrace",
       description =
           "Whether both systems fsync before the ack, neither, or only Millrace, as they do by default. Default: millrace")
   private List<Scenario.Fsync> fsyncs = List.of(Scenario.Fsync.millrace);
-
-  @Option(
-      names = "--consumer",
-      paramLabel = "on|off",
-      description = "Whether a consumer group reads while the producer sends. Default: on")
-  private Toggle consumer = Toggle.on;
 
   @Option(names = "--replicas", paramLabel = "N", description = "Replication factor. Default: 3")
   private int replicas = 3;
@@ -73,14 +55,14 @@ final class ScenarioOptions {
       Quantities.requireAtLeast("--partitions", partitions, 1);
       for (Scenario.Fsync fsync : fsyncs) {
         for (String rate : rates) {
-          keys.forEach(keyed -> scenarios.add(scenario(rate, partitions, keyed, fsync)));
+          scenarios.add(scenario(rate, partitions, fsync));
         }
       }
     }
     return scenarios;
   }
 
-  private Scenario scenario(String rate, int partitions, Toggle keyed, Scenario.Fsync fsync) {
+  private Scenario scenario(String rate, int partitions, Scenario.Fsync fsync) {
     boolean fixed = rate.matches("[1-9]\\d{0,8}");
     if (!fixed && !rate.equals("peak") && !rate.equals("backlog")) {
       throw new UsageException("--rate '%s' is not a positive integer, peak or backlog", rate);
@@ -91,8 +73,6 @@ final class ScenarioOptions {
         (int) size,
         partitions,
         replicas,
-        keyed == Toggle.on,
-        fsync,
-        consumer == Toggle.on || rate.equals("backlog"));
+        fsync);
   }
 }

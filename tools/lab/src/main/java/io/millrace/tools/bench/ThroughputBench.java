@@ -80,10 +80,10 @@ abstract class ThroughputBench extends ClientCommand {
   }
 
   /** Returns the fields that all of these benchmarks print. */
-  final Map<String, Object> fields(
-      String name, TopicDescription target, Trial.Phase phase, Histogram latencyMicros) {
+  final Map<String, Object> fields(String name, TopicDescription target, Trial.Phase phase) {
     progress.clear();
     double seconds = phase.nanos() / 1e9;
+    Histogram latencyMicros = phase.latencyMicros();
     var fields = new LinkedHashMap<String, Object>();
     fields.put("bench", name);
     fields.put("topic", topic);

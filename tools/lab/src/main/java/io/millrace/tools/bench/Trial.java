@@ -32,12 +32,8 @@ final class Trial implements AutoCloseable {
   private static final int RECORD_OVERHEAD_BYTES = 100;
   private static final int RANDOM_BYTES = 1 << 20;
 
-  /**
-   * The records to send.
-   *
-   * @param keys the number of different keys, or 0 for records without a key
-   */
-  record Load(int valueBytes, long keys) {}
+  /** The records to send. If they are keyed, each has a different key. */
+  record Load(int valueBytes, boolean keyed) {}
 
   /**
    * The result of one phase.
@@ -137,16 +133,6 @@ final class Trial implements AutoCloseable {
     return endPhase(count, count * load.valueBytes(), elapsed);
   }
 
-  /** Sends each record only after the previous one has arrived. */
-  Phase sendOneByOne(long records) throws InterruptedException {
-    Stopwatch elapsed = Stopwatch.start();
-    for (long i = 0; i < records; i++) {
-      send(null, System.nanoTime());
-      awaitDelivered();
-    }
-    return endPhase(records, records * load.valueBytes(), elapsed);
-  }
-
   /** Reads whole polls until they have returned this many records. Fails if none comes in time. */
   Phase read(Driver.Receiver receiver, long minRecords, Duration maxIdle) {
     Stopwatch elapsed = Stopwatch.start();
@@ -189,10 +175,7 @@ final class Trial implements AutoCloseable {
     if (value.length >= Long.BYTES) {
       ByteBuffer.wrap(value).putLong(dueNanos);
     }
-    byte[] key =
-        load.keys() == 0
-            ? null
-            : ByteBuffer.allocate(Long.BYTES).putLong(sent % load.keys()).array();
+    byte[] key = load.keyed() ? ByteBuffer.allocate(Long.BYTES).putLong(sent).array() : null;
     sent++;
     sender.send(partition, key, value, (chosen, error) -> onAck(dueNanos, chosen, error));
   }

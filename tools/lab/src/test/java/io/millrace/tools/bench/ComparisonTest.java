@@ -8,8 +8,7 @@ import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
 
 class ComparisonTest {
-  private static final Scenario SCENARIO =
-      new Scenario(1_000, 0, 100, 12, 3, true, Scenario.Fsync.off, true);
+  private static final Scenario SCENARIO = new Scenario(1_000, 0, 100, 12, 3, Scenario.Fsync.off);
 
   private static Comparison.Runs runs(double throughput, Double... latencies) {
     return new Comparison.Runs(
@@ -37,16 +36,5 @@ class ComparisonTest {
     assertThat(comparison.rows(false).get(1))
         .containsEntry("ratio", null)
         .containsEntry("overloaded", List.of("kafka"));
-  }
-
-  @Test
-  void reportsRoundsWithoutAFigureForKafka() {
-    var ours = new Comparison.Runs(List.of(Map.of(Metric.THROUGHPUT, 1e3, Metric.ROUNDS, 0.5)));
-
-    assertThat(new Comparison(SCENARIO, ours, runs(1_000, 2.0)).rows(true).get(1))
-        .containsEntry("metric", "roundsPerRecord")
-        .containsEntry("millrace", 0.5)
-        .containsEntry("kafka", null)
-        .containsEntry("ratio", null);
   }
 }

@@ -33,7 +33,7 @@ class TrialTest {
 
   @Test
   void phaseCountsOnlyItsOwnRecords() throws InterruptedException {
-    trial.startSending(sender, new Trial.Load(100, 3));
+    trial.startSending(sender, new Trial.Load(100, true));
     trial.send(2, ThroughputBench.NO_TIME_LIMIT, 0);
 
     Trial.Phase second = trial.send(3, ThroughputBench.NO_TIME_LIMIT, 0);
@@ -41,12 +41,12 @@ class TrialTest {
     assertThat(second.records()).isEqualTo(3);
     assertThat(second.bytes()).isEqualTo(300);
     assertThat(second.latencyMicros().getTotalCount()).isEqualTo(3);
-    assertThat(keys).containsExactly(0L, 1L, 2L, 0L, 1L);
+    assertThat(keys).containsExactly(0L, 1L, 2L, 3L, 4L);
   }
 
   @Test
   void countsABatchWheneverThePartitionOfTheAcksChanges() throws InterruptedException {
-    trial.startSending(sender, new Trial.Load(100, 3));
+    trial.startSending(sender, new Trial.Load(100, true));
 
     trial.send(10, ThroughputBench.NO_TIME_LIMIT, 0);
 
@@ -55,7 +55,7 @@ class TrialTest {
 
   @Test
   void sendsOnlyWhatIsDueWithinTheTime() throws InterruptedException {
-    trial.startSending(sender, new Trial.Load(100, 3));
+    trial.startSending(sender, new Trial.Load(100, true));
 
     assertThat(trial.send(Long.MAX_VALUE, Duration.ofMillis(50), 100).records()).isBetween(1L, 5L);
   }
@@ -68,7 +68,7 @@ class TrialTest {
     try (var small =
         new Trial("the fake", config.deliveryTimeout(Duration.ofSeconds(30)).build(), () -> {})) {
       onSend = sent::incrementAndGet;
-      small.startSending(sender, new Trial.Load(100, 3));
+      small.startSending(sender, new Trial.Load(100, true));
       small.consumeInBackground(() -> readsOnlyAtTheEnd);
 
       small.send(50, ThroughputBench.NO_TIME_LIMIT, 0);
@@ -79,7 +79,7 @@ class TrialTest {
 
   @Test
   void failedSendEndsTheTrial() {
-    trial.startSending(sender, new Trial.Load(100, 3));
+    trial.startSending(sender, new Trial.Load(100, true));
     sendError = new IllegalStateException("the disk is full");
 
     assertThatThrownBy(() -> trial.send(5, ThroughputBench.NO_TIME_LIMIT, 0))
