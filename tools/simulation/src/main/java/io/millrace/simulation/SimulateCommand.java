@@ -214,9 +214,9 @@ public final class SimulateCommand extends Subcommand {
   private Report add(Simulator.Result result) {
     done++;
     simulatedSeconds += result.report().seconds();
-    faults += result.report().faultCount();
+    faults += result.report().faults().size();
     strikes += result.strikes();
-    operations += result.report().operationCount();
+    operations += result.report().operations().size();
     hash = 31 * hash + result.hash();
     result.reached().forEach((mark, count) -> reached.merge(mark, count, Integer::sum));
     blackouts.addAll(result.blackouts());

@@ -117,11 +117,7 @@ final class FaultInjector {
   }
 
   private boolean losesData(Fault fault) {
-    return switch (fault) {
-      case WIPE, CORRUPT, RESIZE -> true;
-      case POWER_LOSS, FAILED_FSYNC -> run.fsync != FsyncPolicy.FSYNC_ALWAYS;
-      default -> false;
-    };
+    return fault.losesData(run.fsync == FsyncPolicy.FSYNC_ALWAYS);
   }
 
   private List<SimulatedBroker> running() {

@@ -37,7 +37,6 @@ import java.util.function.Consumer;
 import java.util.function.ObjIntConsumer;
 import java.util.random.RandomGenerator;
 import java.util.regex.Pattern;
-import java.util.stream.Collectors;
 import java.util.stream.IntStream;
 import java.util.stream.Stream;
 
@@ -382,15 +381,7 @@ final class Run {
     if (!checker.violations().isEmpty()) {
       return; // It is probably a consequence.
     }
-    checker.report(
-        Violation.INTERNAL_ERROR,
-        source
-            + ": "
-            + trace
-                .toString()
-                .lines()
-                .limit(3)
-                .map(String::strip)
-                .collect(Collectors.joining(" ")));
+    List<String> firstLines = trace.toString().lines().limit(3).map(String::strip).toList();
+    checker.report(Violation.INTERNAL_ERROR, source + ": " + String.join(" ", firstLines));
   }
 }

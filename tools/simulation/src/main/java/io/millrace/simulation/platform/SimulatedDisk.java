@@ -666,7 +666,7 @@ public final class SimulatedDisk implements Disk {
           failNextWriteTo = null;
           throw new IOException("simulated write failure of " + path);
         }
-        long free = capacity == Long.MAX_VALUE ? capacity : usableBytes(path);
+        long free = usableBytes(path);
         long growth = Math.max(0, position + length - node.size);
         if (growth > free) {
           store(node, source, (int) position, (int) (length - growth + free));

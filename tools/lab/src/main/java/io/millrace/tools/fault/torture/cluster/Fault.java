@@ -53,5 +53,26 @@ public enum Fault {
   /** Resets the broker's client connections in the middle of some responses. */
   CLIENT_RESET,
   /** Silently drops all responses to the broker's clients, and some of their requests. */
-  CLIENT_BLACK_HOLE
+  CLIENT_BLACK_HOLE;
+
+  /**
+   * Returns whether this fault can make a broker lose acknowledged records. Such a broker counts as
+   * failed until it has resynced, so the next such fault must wait. With {@code fsync=os}:
+   *
+   * <pre>
+   * brokers 1 and 2 write record 7, while broker 3 lags     the producer gets its ack
+   * broker 1 loses power and restarts without record 7      broker 2 still has it
+   * broker 2 loses power before broker 1 has resynced       the record is lost, as documented
+   * </pre>
+   *
+   * @param fsyncsAlways whether the topics have {@code fsync=always}
+   */
+  public boolean losesData(boolean fsyncsAlways) {
+    return switch (this) {
+      case WIPE, CORRUPT -> true;
+      case RESIZE -> true; // It deletes two of the three copies.
+      case POWER_LOSS, FAILED_FSYNC -> !fsyncsAlways;
+      default -> false;
+    };
+  }
 }

@@ -26,23 +26,8 @@ public record Setup(
     return new Setup(seed, fsync, random.nextBoolean(), random.nextBoolean(), random.nextBoolean());
   }
 
-  /**
-   * Returns whether the fault can make a broker lose acknowledged records. Such a broker counts as
-   * failed until it has resynced, so the next such fault must wait. With {@code fsync=os}:
-   *
-   * <pre>
-   * brokers 1 and 2 write record 7, while broker 3 lags     the producer gets its ack
-   * broker 1 loses power and restarts without record 7      broker 2 still has it
-   * broker 2 loses power before broker 1 has resynced       the record is lost, as documented
-   * </pre>
-   */
   public boolean losesData(Fault fault) {
-    return switch (fault) {
-      case WIPE, CORRUPT -> true;
-      case RESIZE -> true; // It deletes two of the three copies.
-      case POWER_LOSS, FAILED_FSYNC -> fsync != FsyncPolicy.ALWAYS;
-      default -> false;
-    };
+    return fault.losesData(fsync == FsyncPolicy.ALWAYS);
   }
 
   /** Returns the options of {@code millrace torture} that repeat these choices. */

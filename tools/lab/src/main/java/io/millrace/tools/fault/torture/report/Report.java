@@ -43,14 +43,6 @@ public record Report(
       </html>
       """;
 
-  public int operationCount() {
-    return operations.size();
-  }
-
-  public int faultCount() {
-    return faults.size();
-  }
-
   public String verdict() {
     return String.format(
         Locale.ROOT,
