@@ -136,7 +136,7 @@ final class FailoverRun {
                 client.producer(ProducerConfig.builder().maxBlock(Duration.ZERO).build()),
                 records,
                 verifier)) {
-      workload.start(new Workload.Plan(1, options.rate, Long.MAX_VALUE), Workload.AckListener.NONE);
+      workload.start(1, options.rate, Long.MAX_VALUE, Workload.AckListener.NONE);
       boolean warmedUp = awaitSteadyAcks(workload, WARM_UP);
       workload.acks().resetGaps();
       if (!warmedUp || !awaitSteadyAcks(workload, options.steady)) {

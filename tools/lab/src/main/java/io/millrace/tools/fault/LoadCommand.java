@@ -109,7 +109,7 @@ public final class LoadCommand extends ClientCommand {
     ScheduledExecutorService timer = Threads.newDaemonExecutor("millrace-load-status");
     timer.scheduleAtFixedRate(this::printStatus, 1, 1, TimeUnit.SECONDS);
     try {
-      workload.start(new Workload.Plan(keys, rate, Long.MAX_VALUE), Workload.AckListener.NONE);
+      workload.start(keys, rate, Long.MAX_VALUE, Workload.AckListener.NONE);
       if (verify) {
         readBack.start(record -> {});
       }

@@ -63,6 +63,11 @@ public final class LoadVerifier {
       return violations.isEmpty() && readToEnd && unread == 0 && inFlight() == 0 && acked > 0;
     }
 
+    /** Returns whether the records are verified, or a violation explains why they are not. */
+    public boolean isConclusive() {
+      return isVerified() || !violations.isEmpty();
+    }
+
     /** Describes the result in one line. */
     public String verdict() {
       if (isVerified()) {

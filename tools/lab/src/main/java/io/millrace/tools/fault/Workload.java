@@ -20,18 +20,11 @@ import java.util.function.BooleanSupplier;
 public final class Workload implements AutoCloseable {
   private static final Duration CALLBACK_TIMEOUT = Duration.ofMillis(500);
 
-  /**
-   * The amount of traffic.
-   *
-   * @param rate records per second, or 0 for no limit
-   */
-  public record Plan(int keys, double rate, long maxRecords) {}
-
-  /** Called on the client's callback thread, with {@link System#nanoTime} readings. */
+  /** Called on the client's callback thread, with the {@link System#nanoTime} of the send. */
   public interface AckListener {
-    AckListener NONE = (ack, sentNanos, ackNanos) -> {};
+    AckListener NONE = (ack, sentNanos) -> {};
 
-    void onAck(RecordMetadata ack, long sentNanos, long ackNanos);
+    void onAck(RecordMetadata ack, long sentNanos);
 
     default void onFailure(Throwable error, long sentNanos) {}
   }
@@ -50,14 +43,20 @@ public final class Workload implements AutoCloseable {
     this.verifier = verifier;
   }
 
-  public void start(Plan plan, AckListener listener) {
-    sender = Threads.start("millrace-workload", () -> sendAll(plan, listener));
+  /**
+   * Starts to send.
+   *
+   * @param rate records per second, or 0 for no limit
+   */
+  public void start(int keys, double rate, long maxRecords, AckListener listener) {
+    sender = Threads.start("millrace-workload", () -> sendAll(keys, rate, maxRecords, listener));
   }
 
-  private Void sendAll(Plan plan, AckListener listener) throws InterruptedException {
-    var throttler = new Throttler(plan.rate());
-    for (long i = 0; i < plan.maxRecords() && !stopped; i++) {
-      send((int) (i % plan.keys()), listener);
+  private Void sendAll(int keys, double rate, long maxRecords, AckListener listener)
+      throws InterruptedException {
+    var throttler = new Throttler(rate);
+    for (long i = 0; i < maxRecords && !stopped; i++) {
+      send((int) (i % keys), listener);
       throttler.await();
     }
     acks.stillWaiting(System.nanoTime());
@@ -75,7 +74,7 @@ public final class Workload implements AutoCloseable {
           if (error == null) {
             acks.acked(ack.partition(), sentNanos, now);
             verifier.acked(key, number, ack.partition(), ack.offset());
-            listener.onAck(ack, sentNanos, now);
+            listener.onAck(ack, sentNanos);
           } else {
             acks.stillWaiting(now);
             verifier.failed(key, number, Outcomes.outcomeOf(error));

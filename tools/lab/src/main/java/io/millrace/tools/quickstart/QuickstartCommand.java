@@ -152,8 +152,7 @@ public final class QuickstartCommand extends Subcommand {
         partition.leader() != 0 ? partition.leader() : partition.replicas().get(0).broker();
 
     Outcomes outcomes = workload.outcomes();
-    workload.start(
-        new Workload.Plan(ORDERS, lines / SEND_SECONDS, lines), Workload.AckListener.NONE);
+    workload.start(ORDERS, lines / SEND_SECONDS, lines, Workload.AckListener.NONE);
     awaitAcks(workload, KILL_AT_PERCENT, TIMEOUT);
     cluster.broker(leader).kill();
     long ackedBefore = outcomes.done();

@@ -27,7 +27,7 @@ class WorkloadTest {
   @Test
   void sendsWithoutWaitingForAcksAndReportsEveryOutcome() throws InterruptedException {
     try (var workload = new Workload(producer.producer(), records, verifier)) {
-      workload.start(new Workload.Plan(2, 0, 4), Workload.AckListener.NONE);
+      workload.start(2, 0, 4, Workload.AckListener.NONE);
       await().until(workload::isDone);
       producer.ack(0);
       producer.fail(1, ErrorCode.BUFFER_FULL);

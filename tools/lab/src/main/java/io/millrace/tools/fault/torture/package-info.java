@@ -8,7 +8,6 @@
  * report.Report} presents both. A {@code cluster.Setup} holds the choices for the whole run, and
  * the {@code cluster.ClientProxy} lies between the workloads and the brokers.
  *
- * <p>To test a new feature, implement {@code TortureWorkload} and add it to {@code
- * Torture.WORKLOADS}.
+ * <p>To test a new feature, extend {@code TortureWorkload} and add it to {@code Torture.WORKLOADS}.
  */
 package io.millrace.tools.fault.torture;

@@ -5,7 +5,6 @@ import io.millrace.client.producer.Producer;
 import io.millrace.client.producer.ProducerConfig;
 import io.millrace.client.producer.ProducerRecord;
 import io.millrace.tools.fault.torture.cluster.Fault;
-import io.millrace.tools.fault.torture.report.History;
 import java.time.Duration;
 import java.util.concurrent.CompletableFuture;
 import java.util.stream.Stream;
@@ -14,19 +13,18 @@ import java.util.stream.Stream;
  * Writes bursts of 8 MB during a {@link Fault#SLOW_LINK}. The other workloads write too little to
  * fill the socket buffers, which hold several megabytes.
  */
-public final class BulkWorkload implements TortureWorkload {
+public final class BulkWorkload extends TortureWorkload {
 
   private static final String TOPIC = "torture-bulk";
   private static final int RECORDS_PER_BURST = 16;
 
-  private final History history;
   private final Producer<byte[], byte[]> producer;
   private final byte[] value = new byte[500_000];
 
   public BulkWorkload(Context context) throws InterruptedException {
-    history = context.history();
-    context.random().nextBytes(value);
-    context.createTopic(
+    super(context);
+    random.nextBytes(value);
+    createTopic(
         TopicSpec.builder(TOPIC)
             .partitions(1)
             .replicas(context.brokers())

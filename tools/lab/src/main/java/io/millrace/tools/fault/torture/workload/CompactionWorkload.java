@@ -19,7 +19,6 @@ import java.util.HashMap;
 import java.util.HashSet;
 import java.util.Map;
 import java.util.Objects;
-import java.util.Random;
 import java.util.Set;
 
 /**
@@ -27,7 +26,7 @@ import java.util.Set;
  * latest value of each live key. Deleted keys are never reused, so the final scan reveals any that
  * came back.
  */
-public final class CompactionWorkload implements TortureWorkload {
+public final class CompactionWorkload extends TortureWorkload {
 
   public static final String TOPIC = "torture-compacted";
 
@@ -36,7 +35,6 @@ public final class CompactionWorkload implements TortureWorkload {
   private static final int VALUE_BYTES = 4096;
   private static final Duration SCAN_TIMEOUT = Duration.ofSeconds(2);
 
-  private final Context context;
   private final Producer<String, byte[]> producer;
   private final int[] generations = new int[KEYS];
   private final Map<String, ByteBuffer> live = new HashMap<>();
@@ -45,8 +43,8 @@ public final class CompactionWorkload implements TortureWorkload {
   private long scannedRecords;
 
   public CompactionWorkload(Context context) throws InterruptedException {
-    this.context = context;
-    context.createTopic(
+    super(context);
+    createTopic(
         TopicSpec.builder(TOPIC)
             .partitions(1)
             .replicas(3)
@@ -63,7 +61,6 @@ public final class CompactionWorkload implements TortureWorkload {
 
   @Override
   public Duration step() throws InterruptedException {
-    Random random = context.random();
     byte[] value = new byte[VALUE_BYTES];
     random.nextBytes(value);
     // High slots are rarely written, so their values must survive many compactions.
@@ -77,12 +74,10 @@ public final class CompactionWorkload implements TortureWorkload {
   private void write(int slot, byte[] value) throws InterruptedException {
     String key = slot + "." + generations[slot];
     var ack =
-        context
-            .history()
-            .call(
-                value == null ? "delete-key" : "update-key",
-                key,
-                () -> producer.trySend(ProducerRecord.of(TOPIC, key, value)));
+        history.call(
+            value == null ? "delete-key" : "update-key",
+            key,
+            () -> producer.trySend(ProducerRecord.of(TOPIC, key, value)));
     if (ack.isOk()) {
       endOffset = ack.value().offset() + 1;
     }
@@ -122,14 +117,12 @@ public final class CompactionWorkload implements TortureWorkload {
     }
     live.forEach(
         (key, value) ->
-            context
-                .checker()
-                .check(
-                    value.equals(table.get(key)),
-                    Violation.LOST,
-                    "%s lacks the latest value of key %s",
-                    PARTITION,
-                    key));
+            checker.check(
+                value.equals(table.get(key)),
+                Violation.LOST,
+                "%s lacks the latest value of key %s",
+                PARTITION,
+                key));
     table.values().removeIf(Objects::isNull);
     return table.keySet();
   }
@@ -147,14 +140,12 @@ public final class CompactionWorkload implements TortureWorkload {
                   && Collections.disjoint(keys, deleted)
                   && scannedRecords <= keys.size() + 1;
             });
-    context
-        .checker()
-        .check(
-            clean,
-            Violation.STALE,
-            "%s still holds old values or deleted keys: %d records for %d live keys",
-            PARTITION,
-            scannedRecords,
-            live.size());
+    checker.check(
+        clean,
+        Violation.STALE,
+        "%s still holds old values or deleted keys: %d records for %d live keys",
+        PARTITION,
+        scannedRecords,
+        live.size());
   }
 }

@@ -14,7 +14,6 @@ import io.millrace.protocol.message.CommitResponse;
 import io.millrace.protocol.message.CommitResult;
 import io.millrace.tools.cli.Waits;
 import io.millrace.tools.fault.Violation;
-import io.millrace.tools.fault.torture.checker.Checker;
 import io.millrace.tools.fault.torture.cluster.TestCluster;
 import java.time.Duration;
 import java.util.concurrent.Future;
@@ -23,27 +22,25 @@ import java.util.concurrent.Future;
  * Passes a partition from one group member to the next, and then commits as the previous member. It
  * sends the requests itself, because a real consumer stops as soon as it notices the takeover.
  */
-public final class FencingWorkload implements TortureWorkload {
+public final class FencingWorkload extends TortureWorkload {
 
   private static final String GROUP = "torture-fencing";
   private static final TopicPartition PARTITION = RecordWorkload.PARTITIONS.get(0);
 
-  private final Context context;
   private final ClusterOperations operations;
   private long epoch = 1;
   private long committed;
 
   public FencingWorkload(Context context) {
-    this.context = context;
-    this.operations = ClusterOperations.of(context.client().admin());
+    super(context);
+    this.operations = ClusterOperations.of(admin);
   }
 
   @Override
   public Duration step() throws InterruptedException {
     epoch++;
-    var claim = context.history().call("claim", epoch, this::claim);
+    var claim = history.call("claim", epoch, this::claim);
     if (claim.isOk()) {
-      Checker checker = context.checker();
       long start = claim.value().getOffset();
       long end = claim.value().getHighWatermark();
       checker.check(
@@ -52,15 +49,14 @@ public final class FencingWorkload implements TortureWorkload {
           "a new member started at offset %d after %d was committed",
           start,
           committed);
-      boolean accepted =
-          context.history().call("fenced-commit", end, () -> commit(epoch - 1, end)).isOk();
+      boolean accepted = history.call("fenced-commit", end, () -> commit(epoch - 1, end)).isOk();
       checker.check(
           !accepted,
           Violation.UNFENCED,
           "epoch %d committed after the claim of epoch %d",
           epoch - 1,
           epoch);
-      if (context.history().call("commit", end, () -> commit(epoch, end)).isOk()) {
+      if (history.call("commit", end, () -> commit(epoch, end)).isOk()) {
         committed = end;
       }
     }
@@ -99,8 +95,8 @@ public final class FencingWorkload implements TortureWorkload {
             TestCluster.RECOVERY_TIMEOUT,
             () -> {
               step();
-              return committed >= context.checker().highWatermark(PARTITION);
+              return committed >= checker.highWatermark(PARTITION);
             });
-    context.checker().check(exercised, Violation.UNAVAILABLE, "%s accepts no commits", PARTITION);
+    checker.check(exercised, Violation.UNAVAILABLE, "%s accepts no commits", PARTITION);
   }
 }

@@ -6,7 +6,6 @@ import static io.millrace.tools.fault.torture.workload.RequestShape.TOPIC;
 
 import io.millrace.client.MillraceClient;
 import io.millrace.client.admin.Acl;
-import io.millrace.client.admin.Admin;
 import io.millrace.client.admin.GroupAdmin;
 import io.millrace.client.admin.QueueSpec;
 import io.millrace.client.admin.SecurityAdmin;
@@ -27,7 +26,6 @@ import java.util.Collections;
 import java.util.EnumSet;
 import java.util.List;
 import java.util.Map;
-import java.util.Random;
 import java.util.Set;
 import java.util.TreeMap;
 import java.util.UUID;
@@ -52,7 +50,7 @@ import java.util.stream.Stream;
  * checks notice if the brokers suffer. At the end, an administrator must be able to remove
  * everything that this client has created.
  */
-public final class GreedyWorkload implements TortureWorkload {
+public final class GreedyWorkload extends TortureWorkload {
 
   static final Duration TIMEOUT = Duration.ofSeconds(3);
 
@@ -114,9 +112,6 @@ public final class GreedyWorkload implements TortureWorkload {
     void send(RequestShape shape) throws InterruptedException;
   }
 
-  private final Context context;
-  private final Random random;
-  private final Admin admin;
   private final Map<String, Sender> senders = new TreeMap<>();
   private final List<String> deck = new ArrayList<>();
   private final KafkaRequests kafkaOrNull;
@@ -134,15 +129,13 @@ public final class GreedyWorkload implements TortureWorkload {
   public GreedyWorkload(
       Context context, TestCluster cluster, Function<Login, MillraceClient> connect)
       throws InterruptedException {
-    this.context = context;
-    this.random = context.random();
-    this.admin = context.client().admin();
+    super(context);
     boolean secure = cluster.adminOrNull() != null;
     var topic = TopicSpec.builder(TOPIC).partitions(1).replicas(3);
     // Filling the disk is no bug, because there are no quotas.
     topic.segmentBytes(1 << 20).retentionBytes(1 << 20).maxPartitionBytes(32 << 20);
     topic.maxRecordBytes(4 << 20); // A million tiny records do not compress below the default.
-    UUID id = context.createTopic(topic).id();
+    UUID id = createTopic(topic).id();
     await(admin.queues().create(QueueSpec.builder(QUEUE, TOPIC).build()));
     Login login = secure ? createUser(cluster.adminOrNull()) : null;
 
@@ -297,14 +290,12 @@ public final class GreedyWorkload implements TortureWorkload {
     long invoked = System.nanoTime();
     try {
       senders.get(type).send(shape);
-      context.history().completed("greedy " + type, shape.extremes.toString(), invoked, null);
+      history.completed("greedy " + type, shape.extremes.toString(), invoked, null);
       return ErrorCode.NONE;
     } catch (MillraceException e) {
-      context.history().completed("greedy " + type, shape.extremes.toString(), invoked, e);
+      history.completed("greedy " + type, shape.extremes.toString(), invoked, e);
       boolean internal = e.code() == ErrorCode.SERVER_ERROR;
-      context
-          .checker()
-          .check(!internal, Violation.INTERNAL_ERROR, "%s %s: %.300s", type, shape.extremes, e);
+      checker.check(!internal, Violation.INTERNAL_ERROR, "%s %s: %.300s", type, shape.extremes, e);
       return e.code();
     }
   }
@@ -321,7 +312,7 @@ public final class GreedyWorkload implements TortureWorkload {
       found += delete("user", users, admin.security()::deleteUser);
       return found == 0;
     } catch (MillraceException e) {
-      context.history().completed("list-flood", "", System.nanoTime(), e);
+      history.completed("list-flood", "", System.nanoTime(), e);
       return false;
     }
   }
@@ -336,10 +327,7 @@ public final class GreedyWorkload implements TortureWorkload {
       var part = flood.subList(from, Math.min(flood.size(), from + CONCURRENT_DELETIONS));
       var all =
           CompletableFuture.allOf(part.stream().map(deletion).toArray(CompletableFuture[]::new));
-      if (!context
-          .history()
-          .call("remove-flood", part.size() + " of kind " + kind, () -> all)
-          .isOk()) {
+      if (!history.call("remove-flood", part.size() + " of kind " + kind, () -> all).isOk()) {
         break;
       }
     }
@@ -353,7 +341,7 @@ public final class GreedyWorkload implements TortureWorkload {
   @Override
   public void finish() throws InterruptedException {
     boolean removed = Waits.until(TestCluster.RECOVERY_TIMEOUT, 200, this::removeFlood);
-    context.checker().check(removed, Violation.UNAVAILABLE, "the flood cannot be removed");
+    checker.check(removed, Violation.UNAVAILABLE, "the flood cannot be removed");
     await(admin.deleteTopic(TOPIC));
   }
 

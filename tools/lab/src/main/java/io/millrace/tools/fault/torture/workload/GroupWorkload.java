@@ -10,19 +10,17 @@ import io.millrace.common.ErrorCode;
 import io.millrace.common.MillraceException;
 import io.millrace.tools.cli.Waits;
 import io.millrace.tools.fault.Violation;
-import io.millrace.tools.fault.torture.checker.Checker;
 import io.millrace.tools.fault.torture.cluster.TestCluster;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Collections;
 import java.util.List;
-import java.util.Random;
 
 /**
  * A consumer group on the main topic whose members join and leave, with or without a final commit.
  * Members hold records back for a while and acknowledge them out of order.
  */
-public final class GroupWorkload implements TortureWorkload {
+public final class GroupWorkload extends TortureWorkload {
 
   static final String GROUP = "torture";
 
@@ -38,14 +36,11 @@ public final class GroupWorkload implements TortureWorkload {
     }
   }
 
-  private final Context context;
-  private final Checker checker;
   private final ConsumerConfig config;
   private final List<Member> members = new ArrayList<>();
 
   public GroupWorkload(Context context) {
-    this.context = context;
-    this.checker = context.checker();
+    super(context);
     // One second of traffic: enough to keep up, but exhausted after every outage.
     int prefetch = (int) context.rate();
     this.config =
@@ -54,7 +49,7 @@ public final class GroupWorkload implements TortureWorkload {
             .ackMode(AckMode.MANUAL)
             .dataLossPolicy(DataLossPolicy.FAIL)
             .prefetch(prefetch)
-            .sessionTimeout(Duration.ofSeconds(6))
+            .sessionTimeout(SESSION_TIMEOUT)
             .commitInterval(Duration.ofMillis(300))
             .build();
     join();
@@ -66,7 +61,6 @@ public final class GroupWorkload implements TortureWorkload {
 
   @Override
   public Duration step() {
-    Random random = context.random();
     if (random.nextInt(30) == 0) {
       if (members.size() < MAX_MEMBERS) {
         join();
@@ -101,11 +95,11 @@ public final class GroupWorkload implements TortureWorkload {
   }
 
   private void process(Member member) {
-    if (member.held.isEmpty() || context.random().nextInt(3) > 0) {
+    if (member.held.isEmpty() || random.nextInt(3) > 0) {
       return;
     }
     long invoked = System.nanoTime();
-    Collections.shuffle(member.held, context.random());
+    Collections.shuffle(member.held, random);
     int unacknowledged = 0;
     for (var record : member.held) {
       checker.observed(record);
@@ -116,7 +110,7 @@ public final class GroupWorkload implements TortureWorkload {
       }
     }
     member.held.clear();
-    context.history().completed("consume", unacknowledged + " records", invoked, null);
+    history.completed("consume", unacknowledged + " records", invoked, null);
     int limit = config.prefetch().records();
     checker.check(
         unacknowledged <= limit,

@@ -15,7 +15,6 @@ import io.millrace.tools.fault.LoadRecords;
 import io.millrace.tools.fault.LoadVerifier;
 import io.millrace.tools.fault.Violation;
 import io.millrace.tools.fault.Workload;
-import io.millrace.tools.fault.torture.checker.Checker;
 import io.millrace.tools.fault.torture.cluster.TestCluster;
 import java.time.Duration;
 import java.util.List;
@@ -27,7 +26,7 @@ import java.util.stream.IntStream;
  * records in the order in which the group receives them, so it notices if a moved key's new records
  * overtake its old ones.
  */
-public final class GrowthWorkload implements TortureWorkload {
+public final class GrowthWorkload extends TortureWorkload {
 
   private static final String TOPIC = "torture-growth";
   private static final int KEYS = 20;
@@ -35,7 +34,6 @@ public final class GrowthWorkload implements TortureWorkload {
   /** The pause between growths rises with the count, so reaching this takes half an hour. */
   private static final int MAX_PARTITIONS = 40;
 
-  private final Context context;
   private final LoadRecords records = LoadRecords.ofSize(TOPIC, 100);
   private final LoadVerifier verifier = new LoadVerifier();
   private final Workload sender;
@@ -44,8 +42,8 @@ public final class GrowthWorkload implements TortureWorkload {
   private Stopwatch sinceGrowth = Stopwatch.start();
 
   public GrowthWorkload(Context context) throws InterruptedException {
-    this.context = context;
-    context.createTopic(TopicSpec.builder(TOPIC).partitions(1).replicas(3));
+    super(context);
+    createTopic(TopicSpec.builder(TOPIC).partitions(1).replicas(3));
     IntStream.range(0, MAX_PARTITIONS).forEach(partition -> verifier.startsAt(partition, 0));
     var group =
         ConsumerConfig.builder(TOPIC, TOPIC).start(OffsetSpec.earliest()).ackMode(AckMode.MANUAL);
@@ -55,8 +53,7 @@ public final class GrowthWorkload implements TortureWorkload {
             .maxBlock(Duration.ofSeconds(1))
             .requestTimeout(Duration.ofSeconds(2));
     sender = new Workload(context.client().producer(config.build()), records, verifier);
-    sender.start(
-        new Workload.Plan(KEYS, context.rate() / 4, Long.MAX_VALUE), Workload.AckListener.NONE);
+    sender.start(KEYS, context.rate() / 4, Long.MAX_VALUE, Workload.AckListener.NONE);
   }
 
   /** Grows before it consumes, so that the group has a backlog on both sides of the barrier. */
@@ -64,7 +61,7 @@ public final class GrowthWorkload implements TortureWorkload {
   public Duration step() throws InterruptedException {
     if (target < MAX_PARTITIONS && sinceGrowth.hasElapsed(Duration.ofSeconds(2L * target))) {
       sinceGrowth = Stopwatch.start();
-      if (context.history().call("grow", target, this::grow).isOk()) {
+      if (history.call("grow", target, this::grow).isOk()) {
         target++;
       }
     }
@@ -74,7 +71,7 @@ public final class GrowthWorkload implements TortureWorkload {
 
   private Future<Integer> grow() {
     var change = TopicChange.builder().partitions(target).build();
-    return context.client().admin().alterTopic(TOPIC, change).thenApply(GrowthWorkload::count);
+    return admin.alterTopic(TOPIC, change).thenApply(GrowthWorkload::count);
   }
 
   private static int count(TopicDescription topic) {
@@ -93,11 +90,11 @@ public final class GrowthWorkload implements TortureWorkload {
 
   @Override
   public void finish() throws InterruptedException {
-    context.history().retry("grow", target, this::grow);
+    history.retry("grow", target, this::grow);
     sender.finish(TestCluster.RECOVERY_TIMEOUT, () -> false);
     List<TopicPartition> partitions =
         IntStream.range(0, target).mapToObj(number -> new TopicPartition(TOPIC, number)).toList();
-    var ends = context.latest(TOPIC, partitions);
+    var ends = latest(TOPIC, partitions);
     Waits.Condition<RuntimeException> drained =
         () -> {
           consume();
@@ -108,9 +105,8 @@ public final class GrowthWorkload implements TortureWorkload {
       IntStream.range(0, MAX_PARTITIONS).forEach(verifier::readToEnd);
     }
     LoadVerifier.Counts counts = verifier.counts();
-    Checker checker = context.checker();
     checker.check(
-        counts.isVerified() || !counts.violations().isEmpty(),
+        counts.isConclusive(),
         Violation.UNAVAILABLE,
         "%s: %s; %s",
         TOPIC,
@@ -121,6 +117,6 @@ public final class GrowthWorkload implements TortureWorkload {
   @Override
   public void close() {
     sender.close();
-    context.checker().include(verifier);
+    checker.include(verifier);
   }
 }

@@ -63,7 +63,7 @@ final class KafkaTransactionClient implements TransactionClient {
     config.put("enable.auto.commit", false);
     config.put("request.timeout.ms", 5000);
     // A member that stalls in a transaction loses its partitions, and commits as a zombie.
-    config.put("max.poll.interval.ms", (int) SESSION_TIMEOUT.toMillis());
+    config.put("max.poll.interval.ms", (int) TortureWorkload.SESSION_TIMEOUT.toMillis());
     consumer = new KafkaConsumer<>(config, new StringDeserializer(), new StringDeserializer());
     if (memberOrNull == null) {
       consumer.assign(

@@ -11,16 +11,15 @@ import io.millrace.tools.fault.LoadRecords;
 import io.millrace.tools.fault.LoadVerifier;
 import io.millrace.tools.fault.ReadBack;
 import io.millrace.tools.fault.Violation;
-import io.millrace.tools.fault.torture.checker.Checker;
 import io.millrace.tools.fault.torture.cluster.Login;
 import io.millrace.tools.fault.torture.cluster.TestCluster;
+import io.millrace.tools.fault.torture.report.History;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Collection;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
-import java.util.Random;
 import java.util.concurrent.Future;
 import java.util.stream.IntStream;
 import org.apache.kafka.clients.admin.Admin;
@@ -46,7 +45,7 @@ import org.apache.kafka.common.serialization.ByteArraySerializer;
  * members join and leave under one of its two group protocols. At the end, a native reader compares
  * the log with the acks and with the records that the group saw.
  */
-public final class KafkaWorkload implements TortureWorkload {
+public final class KafkaWorkload extends TortureWorkload {
 
   private static final int PARTITIONS = 3;
   private static final int KEYS = 100;
@@ -55,14 +54,11 @@ public final class KafkaWorkload implements TortureWorkload {
   /** Short, because the members share a thread and each must poll in time. */
   private static final Duration COMMIT_TIMEOUT = Duration.ofSeconds(1);
 
-  private static final Duration SESSION_TIMEOUT = Duration.ofSeconds(6);
   private static final int HEARTBEAT_MILLIS = 500;
 
   /** The name of the topic and of the group. */
   private final String name;
 
-  private final Context context;
-  private final Checker checker;
   private final Map<String, Object> connection;
   private final Map<String, Object> memberSettings;
   private final LoadRecords records;
@@ -79,18 +75,17 @@ public final class KafkaWorkload implements TortureWorkload {
 
   public KafkaWorkload(Context context, Map<String, Object> connection, GroupProtocol protocol)
       throws InterruptedException {
-    this.context = context;
-    this.checker = context.checker();
+    super(context);
     this.connection = connection;
     name = "torture-kafka-" + Formats.of(protocol);
     records = LoadRecords.ofSize(name, 100);
-    memberSettings = memberSettings(context, connection, name, protocol, SESSION_TIMEOUT);
+    memberSettings = memberSettings(history, connection, name, protocol);
     var spec =
         TopicSpec.builder(name)
             .partitions(PARTITIONS)
             .replicas(3)
             .segmentBytes(RecordWorkload.SEGMENT_BYTES);
-    reader = ReadBack.open(context.client(), context.createTopic(spec), records, verifier);
+    reader = ReadBack.open(context.client(), createTopic(spec), records, verifier);
     producers = List.of(newProducer("none"), newProducer("gzip"));
     sender = Threads.start("millrace-kafka-sender", this::sendAll);
     members.add(new Member());
@@ -111,16 +106,12 @@ public final class KafkaWorkload implements TortureWorkload {
    * configs of the group, so this sets those.
    */
   static Map<String, Object> memberSettings(
-      Context context,
-      Map<String, Object> connection,
-      String group,
-      GroupProtocol protocol,
-      Duration sessionTimeout)
+      History history, Map<String, Object> connection, String group, GroupProtocol protocol)
       throws InterruptedException {
     Map<String, Object> timeouts =
         Map.of(
             "session.timeout.ms",
-            (int) sessionTimeout.toMillis(),
+            (int) SESSION_TIMEOUT.toMillis(),
             "heartbeat.interval.ms",
             HEARTBEAT_MILLIS);
     var settings =
@@ -136,33 +127,19 @@ public final class KafkaWorkload implements TortureWorkload {
             .toList();
     var request = Map.of(new ConfigResource(ConfigResource.Type.GROUP, group), changes);
     try (Admin admin = Admin.create(connection)) {
-      context
-          .history()
-          .retry("configure-group", group, () -> admin.incrementalAlterConfigs(request).all());
+      history.retry("configure-group", group, () -> admin.incrementalAlterConfigs(request).all());
     }
     return settings;
   }
 
   /** The short request timeout causes retries of batches that are already stored. */
   private KafkaProducer<byte[], byte[]> newProducer(String compression) {
-    Map<String, Object> config =
-        Map.of(
-            "compression.type",
-            compression,
-            "request.timeout.ms",
-            2000,
-            "delivery.timeout.ms",
-            300_000,
-            "max.block.ms",
-            300_000);
-    return new KafkaProducer<>(
-        connected(config), new ByteArraySerializer(), new ByteArraySerializer());
-  }
-
-  private Map<String, Object> connected(Map<String, Object> config) {
-    var all = new HashMap<>(connection);
-    all.putAll(config);
-    return all;
+    var config = new HashMap<>(connection);
+    config.put("compression.type", compression);
+    config.put("request.timeout.ms", 2000);
+    config.put("delivery.timeout.ms", 300_000);
+    config.put("max.block.ms", 300_000);
+    return new KafkaProducer<>(config, new ByteArraySerializer(), new ByteArraySerializer());
   }
 
   private Void sendAll() throws InterruptedException {
@@ -181,7 +158,7 @@ public final class KafkaWorkload implements TortureWorkload {
     producer.send(
         new ProducerRecord<>(name, record.key(), record.value()),
         (ack, error) -> {
-          context.history().completed("kafka-produce", String.valueOf(ack), invoked, error);
+          history.completed("kafka-produce", String.valueOf(ack), invoked, error);
           if (error == null) {
             verifier.acked(key, number, ack.partition(), ack.offset());
             checker.observed(partition(ack.partition()), ack.offset(), record.value());
@@ -194,7 +171,6 @@ public final class KafkaWorkload implements TortureWorkload {
 
   @Override
   public synchronized Duration step() {
-    Random random = context.random();
     if (random.nextInt(50) == 0 && !stopped) {
       if (members.size() < MAX_MEMBERS) {
         members.add(new Member());
@@ -214,11 +190,7 @@ public final class KafkaWorkload implements TortureWorkload {
     reader.finish(TestCluster.RECOVERY_TIMEOUT, () -> false);
     checker.include(verifier);
     LoadVerifier.Counts counts = verifier.counts();
-    checker.check(
-        counts.isVerified() || !counts.violations().isEmpty(),
-        Violation.UNAVAILABLE,
-        "%s",
-        counts.verdict());
+    checker.check(counts.isConclusive(), Violation.UNAVAILABLE, "%s", counts.verdict());
     boolean drained =
         Waits.until(
             TestCluster.RECOVERY_TIMEOUT,
@@ -275,14 +247,14 @@ public final class KafkaWorkload implements TortureWorkload {
     }
 
     private void join() {
-      var config = new HashMap<>(memberSettings);
+      var config = new HashMap<>(connection);
+      config.putAll(memberSettings);
       config.put("auto.offset.reset", "earliest");
       config.put("enable.auto.commit", false);
       config.put("request.timeout.ms", 5000);
       config.put("max.poll.interval.ms", 10_000);
       consumer =
-          new KafkaConsumer<>(
-              connected(config), new ByteArrayDeserializer(), new ByteArrayDeserializer());
+          new KafkaConsumer<>(config, new ByteArrayDeserializer(), new ByteArrayDeserializer());
       consumer.subscribe(List.of(name), this);
     }
 
@@ -305,7 +277,7 @@ public final class KafkaWorkload implements TortureWorkload {
     }
 
     private void restartAfter(String operation, RuntimeException error) {
-      context.history().completed(operation, "", System.nanoTime(), error);
+      history.completed(operation, "", System.nanoTime(), error);
       close(Duration.ZERO);
       join();
     }
@@ -345,7 +317,7 @@ public final class KafkaWorkload implements TortureWorkload {
       } catch (KafkaException e) {
         error = e;
       }
-      context.history().completed("kafka-commit", offsets.toString(), invoked, error);
+      history.completed("kafka-commit", offsets.toString(), invoked, error);
     }
 
     private void acknowledged(int number, long offset) {

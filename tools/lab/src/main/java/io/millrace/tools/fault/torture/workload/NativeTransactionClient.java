@@ -66,7 +66,7 @@ final class NativeTransactionClient implements TransactionClient {
             .start(OffsetSpec.earliest())
             .ackMode(AckMode.MANUAL)
             .dataLossPolicy(DataLossPolicy.FAIL)
-            .sessionTimeout(SESSION_TIMEOUT)
+            .sessionTimeout(TortureWorkload.SESSION_TIMEOUT)
             .build());
   }
 

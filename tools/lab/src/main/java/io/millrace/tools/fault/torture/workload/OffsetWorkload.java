@@ -1,11 +1,8 @@
 package io.millrace.tools.fault.torture.workload;
 
-import io.millrace.client.admin.Admin;
 import io.millrace.client.admin.CommittedOffset;
 import io.millrace.client.admin.OffsetSpec;
 import io.millrace.common.TopicPartition;
-import io.millrace.tools.fault.torture.checker.Checker;
-import io.millrace.tools.fault.torture.report.History;
 import java.time.Duration;
 import java.util.List;
 
@@ -13,14 +10,14 @@ import java.util.List;
  * Looks up {@code latest} and the consumer group's offsets. Its client sends no writes, so it keeps
  * asking a deposed leader for as long as that leader responds.
  */
-public record OffsetWorkload(Context context) implements TortureWorkload {
+public final class OffsetWorkload extends TortureWorkload {
+  public OffsetWorkload(Context context) {
+    super(context);
+  }
 
   @Override
   public Duration step() throws InterruptedException {
-    TopicPartition partition = RecordWorkload.randomPartition(context.random());
-    Admin admin = context.client().admin();
-    Checker checker = context.checker();
-    History history = context.history();
+    TopicPartition partition = RecordWorkload.randomPartition(random);
 
     long known = checker.highWatermark(partition);
     var latest =

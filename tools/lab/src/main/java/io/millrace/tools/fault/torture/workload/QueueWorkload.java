@@ -3,7 +3,6 @@ package io.millrace.tools.fault.torture.workload;
 import static java.nio.charset.StandardCharsets.UTF_8;
 
 import io.millrace.client.MillraceClient;
-import io.millrace.client.admin.Admin;
 import io.millrace.client.admin.QueueAdmin;
 import io.millrace.client.admin.QueueSpec;
 import io.millrace.client.admin.TopicSpec;
@@ -20,7 +19,6 @@ import io.millrace.tools.fault.Violation;
 import io.millrace.tools.fault.torture.checker.QueueChecker;
 import io.millrace.tools.fault.torture.cluster.Fault;
 import io.millrace.tools.fault.torture.cluster.TestCluster;
-import io.millrace.tools.fault.torture.report.History;
 import java.nio.ByteBuffer;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -28,7 +26,6 @@ import java.util.HashMap;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
-import java.util.Random;
 import java.util.UUID;
 import java.util.function.Supplier;
 
@@ -38,7 +35,7 @@ import java.util.function.Supplier;
  * value is the time in the history at which it is due, and a byte that says whether the job kills
  * the worker that takes it.
  */
-public final class QueueWorkload implements TortureWorkload {
+public final class QueueWorkload extends TortureWorkload {
 
   public static final String TOPIC = "torture-jobs";
   public static final List<TopicPartition> PARTITIONS =
@@ -49,10 +46,7 @@ public final class QueueWorkload implements TortureWorkload {
   private static final int JOBS_PER_KILLER = 300;
   private static final int MAX_DELAY_SECONDS = 5;
 
-  private final Context context;
   private final Supplier<MillraceClient> connect;
-  private final History history;
-  private final Admin admin;
   private final Producer<byte[], byte[]> producer;
   private final Map<QueueSpec, QueueChecker> checkers = new LinkedHashMap<>();
   private final List<QueueWorker> workers = new ArrayList<>();
@@ -67,11 +61,9 @@ public final class QueueWorkload implements TortureWorkload {
   public QueueWorkload(
       Context context, Supplier<MillraceClient> connect, Map<String, Object> kafkaOrNull)
       throws InterruptedException {
+    super(context);
     this.connect = connect;
-    this.context = context;
-    this.history = context.history();
-    this.admin = context.client().admin();
-    context.createTopic(
+    createTopic(
         TopicSpec.builder(TOPIC)
             .partitions(PARTITIONS.size())
             .replicas(3)
@@ -84,8 +76,8 @@ public final class QueueWorkload implements TortureWorkload {
     start(QueueSpec.builder("ordered", TOPIC).ordered(true));
     if (kafkaOrNull != null) {
       checkers.forEach(
-          (queue, checker) ->
-              shareWorkers.add(new ShareWorker(context, kafkaOrNull, queue, checker)));
+          (queue, queueChecker) ->
+              shareWorkers.add(new ShareWorker(context, kafkaOrNull, queue, queueChecker)));
     }
   }
 
@@ -98,29 +90,26 @@ public final class QueueWorkload implements TortureWorkload {
             .backoff(Duration.ofMillis(100), Duration.ofSeconds(1))
             .build();
     QueueAdmin queues = admin.queues();
-    context
-        .history()
-        .retry(
-            "create-queue",
-            queue.name(),
-            () ->
-                queues.describe(queue.name()).exceptionallyCompose(absent -> queues.create(queue)));
+    history.retry(
+        "create-queue",
+        queue.name(),
+        () -> queues.describe(queue.name()).exceptionallyCompose(absent -> queues.create(queue)));
     // A clock that jumps ahead also makes records ready that are delivered only after it is reset.
-    var checker =
+    var queueChecker =
         new QueueChecker(
             queue,
-            context.checker(),
+            checker,
             (from, to) -> history.wasActive(Fault.CLOCK_SKEW, from - MAX_DELAY_SECONDS, to));
-    checkers.put(queue, checker);
+    checkers.put(queue, queueChecker);
     for (int i = 0; i < WORKERS_PER_QUEUE; i++) {
-      workers.add(new QueueWorker(context, connect, queue, checker));
+      workers.add(new QueueWorker(context, connect, queue, queueChecker));
     }
   }
 
   @Override
   public Duration step() {
-    byte[] key = ("key-" + context.random().nextInt(KEYS)).getBytes(UTF_8);
-    for (int left = context.random().nextInt(2 + (int) context.rate() / 50); left > 0; left--) {
+    byte[] key = ("key-" + random.nextInt(KEYS)).getBytes(UTF_8);
+    for (int left = random.nextInt(2 + (int) context.rate() / 50); left > 0; left--) {
       produce(key);
     }
     workers.forEach(worker -> worker.step(false));
@@ -128,7 +117,6 @@ public final class QueueWorkload implements TortureWorkload {
   }
 
   private void produce(byte[] key) {
-    Random random = context.random();
     int delayMillis = random.nextInt(10) == 0 ? random.nextInt(MAX_DELAY_SECONDS * 1000) : 0;
     byte[] value =
         ByteBuffer.allocate(Double.BYTES + 1)
@@ -146,7 +134,7 @@ public final class QueueWorkload implements TortureWorkload {
             (ack, error) -> {
               history.completed("produce-job", TOPIC, invoked, error);
               if (error == null) {
-                context.checker().observed(PARTITIONS.get(ack.partition()), ack.offset(), value);
+                checker.observed(PARTITIONS.get(ack.partition()), ack.offset(), value);
               }
             });
   }
@@ -156,9 +144,9 @@ public final class QueueWorkload implements TortureWorkload {
     producer.close(TestCluster.RECOVERY_TIMEOUT);
     List<Long> ends = new ArrayList<>();
     for (TopicPartition partition : PARTITIONS) {
-      long known = context.checker().highWatermark(partition);
+      long known = checker.highWatermark(partition);
       ends.add(highWatermark(partition));
-      context.checker().latest(partition, known, ends.get(partition.partition()));
+      checker.latest(partition, known, ends.get(partition.partition()));
     }
     long records = ends.stream().mapToLong(end -> end).sum();
     shareWorkers.forEach(ShareWorker::drain);
@@ -172,15 +160,13 @@ public final class QueueWorkload implements TortureWorkload {
     for (var entry : checkers.entrySet()) {
       QueueSpec queue = entry.getKey();
       QueueAdmin.Counts counts = drained.get(queue);
-      context
-          .checker()
-          .check(
-              counts.acked() + counts.deadLettered() == records,
-              Violation.LOST,
-              "queue %s had %d records, but reports %s",
-              queue.name(),
-              records,
-              counts);
+      checker.check(
+          counts.acked() + counts.deadLettered() == records,
+          Violation.LOST,
+          "queue %s had %d records, but reports %s",
+          queue.name(),
+          records,
+          counts);
       readDeadLetters(queue, entry.getValue());
       entry.getValue().verify(ends);
     }
@@ -197,8 +183,7 @@ public final class QueueWorkload implements TortureWorkload {
     var sinceProgress = Stopwatch.start();
     while (true) {
       workers.forEach(worker -> worker.step(true));
-      var state =
-          context.history().retry("describe-queue", queue, () -> admin.queues().describe(queue));
+      var state = history.retry("describe-queue", queue, () -> admin.queues().describe(queue));
       if (state.errors().isEmpty() && state.counts().unfinished() < unfinished) {
         unfinished = state.counts().unfinished();
         sinceProgress = Stopwatch.start();
@@ -214,20 +199,21 @@ public final class QueueWorkload implements TortureWorkload {
     }
   }
 
-  private void readDeadLetters(QueueSpec queue, QueueChecker checker) throws InterruptedException {
+  private void readDeadLetters(QueueSpec queue, QueueChecker queueChecker)
+      throws InterruptedException {
     var partition = new TopicPartition(queue.deadLetterTopic(), 0);
-    context.scan(
+    scan(
         Map.of(partition, 0L),
         Map.of(partition, highWatermark(partition)),
         letter -> {
           FailureHeaders failure = FailureHeaders.of(letter);
           var id = new QueueChecker.RecordId(failure.originPartition(), failure.originOffset());
-          context.checker().observed(PARTITIONS.get(id.partition()), id.offset(), letter.value());
-          checker.deadLettered(id, failure.attempts());
+          checker.observed(PARTITIONS.get(id.partition()), id.offset(), letter.value());
+          queueChecker.deadLettered(id, failure.attempts());
         });
   }
 
   private long highWatermark(TopicPartition partition) throws InterruptedException {
-    return context.latest(partition, List.of(partition)).get(partition).offset();
+    return latest(partition, List.of(partition)).get(partition).offset();
   }
 }

@@ -10,7 +10,6 @@ import io.millrace.tools.fault.LoadVerifier;
 import io.millrace.tools.fault.ReadBack;
 import io.millrace.tools.fault.Violation;
 import io.millrace.tools.fault.Workload;
-import io.millrace.tools.fault.torture.checker.Checker;
 import io.millrace.tools.fault.torture.cluster.TestCluster;
 import io.millrace.tools.fault.torture.report.History;
 import java.time.Duration;
@@ -25,7 +24,7 @@ import java.util.stream.IntStream;
  * One producer retries through every outage. The other gives up early, so that some of its sends
  * fail or end with an unknown outcome.
  */
-public final class RecordWorkload implements TortureWorkload, Workload.AckListener {
+public final class RecordWorkload extends TortureWorkload implements Workload.AckListener {
 
   public static final String TOPIC = "torture";
   public static final List<TopicPartition> PARTITIONS =
@@ -38,21 +37,18 @@ public final class RecordWorkload implements TortureWorkload, Workload.AckListen
 
   private record Load(Workload sender, ReadBack reader, LoadVerifier verifier) {}
 
-  private final Context context;
-  private final Checker checker;
   private final List<Load> loads = new ArrayList<>();
 
   public RecordWorkload(Context context) throws InterruptedException {
-    this.context = context;
-    this.checker = context.checker();
+    super(context);
     TopicDescription topic =
-        context.createTopic(
+        createTopic(
             TopicSpec.builder(TOPIC)
                 .partitions(PARTITIONS.size())
                 .replicas(3)
                 .segmentBytes(SEGMENT_BYTES)
                 .retention(Duration.ofDays(7)));
-    context.latest(TOPIC, PARTITIONS); // Waits for the first leaders.
+    latest(TOPIC, PARTITIONS); // Waits for the first leaders.
     start(topic, Duration.ofMinutes(5));
     start(topic, Duration.ofSeconds(3));
   }
@@ -73,21 +69,19 @@ public final class RecordWorkload implements TortureWorkload, Workload.AckListen
     var sender = new Workload(context.client().producer(config.build()), records, verifier);
     loads.add(new Load(sender, reader, verifier));
     reader.start(checker::observed);
-    sender.start(new Workload.Plan(KEYS, context.rate() / 2, Long.MAX_VALUE), this);
+    sender.start(KEYS, context.rate() / 2, Long.MAX_VALUE, this);
   }
 
   @Override
-  public void onAck(RecordMetadata ack, long sentNanos, long ackNanos) {
+  public void onAck(RecordMetadata ack, long sentNanos) {
     TopicPartition partition = PARTITIONS.get(ack.partition());
     checker.acked(partition, ack.offset());
-    context
-        .history()
-        .completed(History.PRODUCE, partition + " -> " + ack.offset(), sentNanos, null);
+    history.completed(History.PRODUCE, partition + " -> " + ack.offset(), sentNanos, null);
   }
 
   @Override
   public void onFailure(Throwable error, long sentNanos) {
-    context.history().completed(History.PRODUCE, TOPIC, sentNanos, error);
+    history.completed(History.PRODUCE, TOPIC, sentNanos, error);
   }
 
   /** Ends the run early after a violation. The traffic itself runs in the background. */
@@ -107,21 +101,17 @@ public final class RecordWorkload implements TortureWorkload, Workload.AckListen
     for (Load load : loads) {
       load.reader().finish(TestCluster.RECOVERY_TIMEOUT, () -> false);
       LoadVerifier.Counts counts = load.verifier().counts();
-      checker.check(
-          counts.isVerified() || !counts.violations().isEmpty(),
-          Violation.UNAVAILABLE,
-          "%s",
-          counts.verdict());
+      checker.check(counts.isConclusive(), Violation.UNAVAILABLE, "%s", counts.verdict());
     }
     readAgain();
   }
 
   /** Finds records that were lost or replaced after the readers had passed them. */
   private void readAgain() throws InterruptedException {
-    var ends = context.latest(TOPIC, PARTITIONS);
+    var ends = latest(TOPIC, PARTITIONS);
     for (TopicPartition partition : PARTITIONS) {
       long end = ends.get(partition).offset();
-      long next = context.scan(Map.of(partition, 0L), Map.of(partition, end), checker::observed);
+      long next = scan(Map.of(partition, 0L), Map.of(partition, end), checker::observed);
       long expected = checker.highWatermark(partition);
       checker.check(
           next == expected, Violation.LOST, "%s has %d of %d records", partition, next, expected);

@@ -1,6 +1,5 @@
 package io.millrace.tools.fault.torture.workload;
 
-import io.millrace.client.admin.Admin;
 import io.millrace.client.admin.OffsetSpec;
 import io.millrace.client.admin.TopicSpec;
 import io.millrace.client.consumer.DataLossPolicy;
@@ -13,7 +12,6 @@ import io.millrace.client.producer.ProducerRecord;
 import io.millrace.common.TopicPartition;
 import io.millrace.tools.cli.Waits;
 import io.millrace.tools.fault.Violation;
-import io.millrace.tools.fault.torture.checker.Checker;
 import io.millrace.tools.fault.torture.cluster.TestCluster;
 import java.time.Duration;
 import java.util.List;
@@ -22,7 +20,7 @@ import java.util.List;
  * Writes to a topic that retains only a few seconds of records, so that retention overtakes both
  * stopped replicas and a reader. The reader must be told about every record that it misses.
  */
-public final class RetentionWorkload implements TortureWorkload {
+public final class RetentionWorkload extends TortureWorkload {
 
   static final String TOPIC = "torture-retention";
 
@@ -30,17 +28,14 @@ public final class RetentionWorkload implements TortureWorkload {
   private static final int VALUE_BYTES = 64 * 1024;
   private static final int RETAINED_RECORDS = 16;
 
-  private final Context context;
-  private final Checker checker;
   private final Producer<byte[], byte[]> producer;
   private final Reader<byte[], byte[]> reader;
   private long maxEndOffset;
   private long position;
 
   public RetentionWorkload(Context context) throws InterruptedException {
-    this.context = context;
-    this.checker = context.checker();
-    context.createTopic(
+    super(context);
+    createTopic(
         TopicSpec.builder(TOPIC)
             .partitions(1)
             .replicas(context.brokers())
@@ -63,21 +58,19 @@ public final class RetentionWorkload implements TortureWorkload {
   @Override
   public Duration step() throws InterruptedException {
     byte[] value = new byte[VALUE_BYTES];
-    context.random().nextBytes(value);
+    random.nextBytes(value);
     var ack =
-        context
-            .history()
-            .call(
-                "produce-expiring",
-                TOPIC,
-                () -> producer.trySend(ProducerRecord.of(TOPIC, null, value)));
+        history.call(
+            "produce-expiring",
+            TOPIC,
+            () -> producer.trySend(ProducerRecord.of(TOPIC, null, value)));
     maxEndOffset++;
     if (ack.isOk()) {
       checker.observed(PARTITION, ack.value().offset(), value);
       maxEndOffset = ack.value().offset() + 1;
     }
     read();
-    if (context.random().nextInt(20) == 0) {
+    if (random.nextInt(20) == 0) {
       seek(Math.max(0, position - 2 * RETAINED_RECORDS));
     }
     return Duration.ofMillis(200);
@@ -98,7 +91,7 @@ public final class RetentionWorkload implements TortureWorkload {
       }
     } catch (RecordsLostException e) {
       long start = e.logStartOffset();
-      context.history().completed("read-expired", TOPIC, System.nanoTime(), e);
+      history.completed("read-expired", TOPIC, System.nanoTime(), e);
       checker.check(
           e.recordsLost() == start - position,
           Violation.GAP,
@@ -142,14 +135,9 @@ public final class RetentionWorkload implements TortureWorkload {
   }
 
   private long logStartOffset() throws InterruptedException {
-    Admin admin = context.client().admin();
     var offsets =
-        context
-            .history()
-            .retry(
-                "earliest",
-                TOPIC,
-                () -> admin.listOffsets(List.of(PARTITION), OffsetSpec.earliest()));
+        history.retry(
+            "earliest", TOPIC, () -> admin.listOffsets(List.of(PARTITION), OffsetSpec.earliest()));
     return offsets.get(PARTITION).offset();
   }
 }

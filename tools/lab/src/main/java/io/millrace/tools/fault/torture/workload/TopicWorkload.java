@@ -1,9 +1,7 @@
 package io.millrace.tools.fault.torture.workload;
 
-import io.millrace.client.admin.Admin;
 import io.millrace.client.admin.TopicSpec;
 import io.millrace.tools.fault.Violation;
-import io.millrace.tools.fault.torture.checker.Checker;
 import io.millrace.tools.fault.torture.report.History;
 import java.time.Duration;
 import java.util.ArrayDeque;
@@ -13,27 +11,24 @@ import java.util.Set;
 import java.util.TreeSet;
 
 /** Creates and deletes topics, and checks that each definite outcome is final. */
-public final class TopicWorkload implements TortureWorkload {
+public final class TopicWorkload extends TortureWorkload {
 
   public static final String PREFIX = "churn-";
 
   private static final int MAX_TOPICS = 2;
 
-  private final Context context;
-  private final Admin admin;
   private final Deque<String> toDelete = new ArrayDeque<>();
   private final Set<String> present = new TreeSet<>();
   private final Set<String> absent = new TreeSet<>();
   private int created;
 
   public TopicWorkload(Context context) {
-    this.context = context;
-    this.admin = context.client().admin();
+    super(context);
   }
 
   @Override
   public Duration step() throws InterruptedException {
-    var topics = context.history().call("list-topics", "", admin::listTopics);
+    var topics = history.call("list-topics", "", admin::listTopics);
     if (topics.isOk()) {
       check(topics.value());
     }
@@ -47,9 +42,7 @@ public final class TopicWorkload implements TortureWorkload {
 
   private void create(String topic) throws InterruptedException {
     var result =
-        context
-            .history()
-            .call("create-topic", topic, () -> admin.createTopic(TopicSpec.of(topic, 1, 3)));
+        history.call("create-topic", topic, () -> admin.createTopic(TopicSpec.of(topic, 1, 3)));
     if (result.status() == History.Status.FAIL) {
       absent.add(topic);
       return;
@@ -61,7 +54,7 @@ public final class TopicWorkload implements TortureWorkload {
   }
 
   private void delete(String topic) throws InterruptedException {
-    var result = context.history().call("delete-topic", topic, () -> admin.deleteTopic(topic));
+    var result = history.call("delete-topic", topic, () -> admin.deleteTopic(topic));
     if (result.status() != History.Status.FAIL) {
       present.remove(topic);
     }
@@ -71,7 +64,6 @@ public final class TopicWorkload implements TortureWorkload {
   }
 
   private void check(List<String> topics) {
-    Checker checker = context.checker();
     for (String topic : present) {
       checker.check(topics.contains(topic), Violation.LOST, "topic %s is missing", topic);
     }
@@ -86,6 +78,6 @@ public final class TopicWorkload implements TortureWorkload {
 
   @Override
   public void finish() throws InterruptedException {
-    check(context.history().retry("list-topics", "", admin::listTopics));
+    check(history.retry("list-topics", "", admin::listTopics));
   }
 }

@@ -17,7 +17,6 @@ interface TransactionClient {
   Duration TRANSACTION_TIMEOUT = Duration.ofSeconds(5);
   Duration REQUEST_TIMEOUT = Duration.ofSeconds(2);
   Duration DELIVERY_TIMEOUT = Duration.ofSeconds(5);
-  Duration SESSION_TIMEOUT = Duration.ofSeconds(6);
   Duration POLL_TIMEOUT = Duration.ofMillis(20);
   Duration CLOSE_TIMEOUT = Duration.ofSeconds(1);
 

@@ -1,6 +1,5 @@
 package io.millrace.tools.fault.torture.workload;
 
-import io.millrace.client.admin.Admin;
 import io.millrace.client.admin.TopicSpec;
 import io.millrace.common.TopicPartition;
 import io.millrace.inspect.ClusterOperations;
@@ -28,7 +27,7 @@ import org.apache.kafka.clients.consumer.GroupProtocol;
  * Transactions on two topics. Each client library has two writers, and a group of two copiers; see
  * {@link TransactionWorker}. One of each Kafka pair uses version 1 of the protocol.
  */
-public final class TransactionWorkload implements TortureWorkload {
+public final class TransactionWorkload extends TortureWorkload {
 
   /** Starts the names of the topics, the groups and the transactional ids. */
   static final String PREFIX = "txn-";
@@ -51,9 +50,7 @@ public final class TransactionWorkload implements TortureWorkload {
     TransactionClient open(int number, String id, String groupOrNull);
   }
 
-  private final Context context;
-  private final Admin admin;
-  private final TransactionChecker checker;
+  private final TransactionChecker transactionChecker;
   private final Set<String> names = new LinkedHashSet<>();
   private final List<TransactionWorker> writers = new ArrayList<>();
   private final List<TransactionWorker> copiers = new ArrayList<>();
@@ -73,28 +70,22 @@ public final class TransactionWorkload implements TortureWorkload {
   public TransactionWorkload(
       Context context, Map<String, Object> kafkaOrNull, GroupProtocol protocol)
       throws InterruptedException {
-    this.context = context;
-    this.admin = context.client().admin();
-    this.checker = new TransactionChecker(context.checker(), INPUT);
+    super(context);
+    this.transactionChecker = new TransactionChecker(checker, INPUT);
     for (String topic : List.of(INPUT, OUTPUT)) {
       var spec = TopicSpec.builder(topic).partitions(PARTITIONS_PER_TOPIC).replicas(3);
-      context.createTopic(spec.segmentBytes(RecordWorkload.SEGMENT_BYTES));
+      createTopic(spec.segmentBytes(RecordWorkload.SEGMENT_BYTES));
     }
     PARTITIONS.forEach(partition -> positions.put(partition, 0L));
     add("native", (number, id, group) -> new NativeTransactionClient(context.client(), id, group));
     if (kafkaOrNull != null) {
       Map<String, Object> member =
-          KafkaWorkload.memberSettings(
-              context,
-              kafkaOrNull,
-              copierGroup("kafka"),
-              protocol,
-              TransactionClient.SESSION_TIMEOUT);
+          KafkaWorkload.memberSettings(history, kafkaOrNull, copierGroup("kafka"), protocol);
       add(
           "kafka",
           (number, id, group) ->
               new KafkaTransactionClient(
-                  context.history(), kafkaOrNull, number, id, group == null ? null : member));
+                  history, kafkaOrNull, number, id, group == null ? null : member));
     }
     idle.addAll(writers);
     idle.addAll(copiers);
@@ -106,16 +97,16 @@ public final class TransactionWorkload implements TortureWorkload {
 
   private void add(String libraryName, Library library) {
     String group = copierGroup(libraryName);
-    checker.addCopier(group);
+    transactionChecker.addCopier(group);
     for (int number = 1; number <= 2; number++) {
       String writer = PREFIX + libraryName + "-writer-" + number;
       // In version 1 the epoch spans transactions, so a forged End would be a valid one.
       LateEnd lateEnd = number == 2 ? new LateEnd(context, writer) : null;
       TransactionClient writing = library.open(number, writer, null);
       TransactionClient copying = library.open(number, group + "-" + number, group);
-      writers.add(new TransactionWorker(context, checker, writing, writer, lateEnd));
-      copiers.add(new TransactionWorker(context, checker, copying, group, null));
-      checker.addReader(writer);
+      writers.add(new TransactionWorker(context, transactionChecker, writing, writer, lateEnd));
+      copiers.add(new TransactionWorker(context, transactionChecker, copying, group, null));
+      transactionChecker.addReader(writer);
       names.addAll(List.of(writer, group));
     }
   }
@@ -140,37 +131,38 @@ public final class TransactionWorkload implements TortureWorkload {
 
   @Override
   public void finish() throws InterruptedException {
-    long minimumCommits = 1 + (long) context.history().seconds() / MAX_SECONDS_PER_COMMIT;
+    long minimumCommits = 1 + (long) history.seconds() / MAX_SECONDS_PER_COMMIT;
     // No client helps here, so only the timeout can end this and any other open transaction.
     writers.get(0).abandonDuring(this::awaitStableEnds);
     for (TransactionWorker writer : writers) {
       boolean committed = Waits.until(TestCluster.RECOVERY_TIMEOUT, writer::write);
-      context.checker().check(committed, Violation.UNAVAILABLE, "a writer cannot commit any more");
+      checker.check(committed, Violation.UNAVAILABLE, "a writer cannot commit any more");
     }
     Waits.until(TestCluster.RECOVERY_TIMEOUT, () -> hasFailed() || catchUp());
     if (!hasFailed()) {
-      checker.verify(context.checker());
-      checker.verifyProgress(names, minimumCommits);
+      transactionChecker.verify(checker);
+      transactionChecker.verifyProgress(names, minimumCommits);
     }
   }
 
   private boolean hasFailed() {
-    return !context.checker().violations().isEmpty();
+    return !checker.violations().isEmpty();
   }
 
   /** Advances the copiers and all readers, and returns whether nothing is missing any more. */
   private boolean catchUp() throws InterruptedException {
     copiers.forEach(TransactionWorker::copy);
     Map<TopicPartition, Long> ends = awaitStableEnds();
-    context.scan(
+    scan(
         positions,
         ends,
         record ->
-            checker.read(TransactionChecker.FINAL_READER, NativeTransactionClient.itemOf(record)));
+            transactionChecker.read(
+                TransactionChecker.FINAL_READER, NativeTransactionClient.itemOf(record)));
     positions.putAll(ends);
     writers.forEach(TransactionWorker::read);
     var scratch = new Checker();
-    checker.verify(scratch);
+    transactionChecker.verify(scratch);
     return scratch.violations().isEmpty();
   }
 
@@ -182,12 +174,12 @@ public final class TransactionWorkload implements TortureWorkload {
         TestCluster.RECOVERY_TIMEOUT,
         200,
         () -> {
-          context
-              .latest(PREFIX, PARTITIONS)
+          latest(PREFIX, PARTITIONS)
               .forEach((partition, latest) -> ends.put(partition, latest.offset()));
           return PARTITIONS.stream().allMatch(each -> ends.get(each) >= highWatermarks.get(each));
         });
-    PARTITIONS.forEach(each -> checker.settled(each, ends.get(each), highWatermarks.get(each)));
+    PARTITIONS.forEach(
+        each -> transactionChecker.settled(each, ends.get(each), highWatermarks.get(each)));
     return ends;
   }
 
@@ -198,15 +190,11 @@ public final class TransactionWorkload implements TortureWorkload {
     for (int id = 1; id <= context.brokers(); id++) {
       int broker = id;
       List<ReplicaStatus> replicas =
-          context
-              .history()
-              .retry(
-                  "broker-status",
-                  broker,
-                  () ->
-                      operations
-                          .brokerStatus(broker)
-                          .thenApply(BrokerStatusResponse::getReplicasList));
+          history.retry(
+              "broker-status",
+              broker,
+              () ->
+                  operations.brokerStatus(broker).thenApply(BrokerStatusResponse::getReplicasList));
       for (ReplicaStatus replica : replicas) {
         var partition = new TopicPartition(replica.getTopic(), replica.getPartition());
         highest.merge(partition, replica.getHighWatermark(), Math::max);
