@@ -18,7 +18,6 @@ import io.millrace.common.ErrorCode;
 import io.millrace.common.QueueNames;
 import io.millrace.protocol.frame.ApiKind;
 import io.millrace.protocol.message.BackupRequest;
-import io.millrace.protocol.message.QueueInfo;
 import io.millrace.protocol.message.RestoreRequest;
 import java.util.Objects;
 import java.util.Set;
@@ -41,7 +40,7 @@ final class Caller implements Scope {
   private final @Nullable Principal principal;
   private final ApiKind kind;
   private final Set<String> administered = new TreeSet<>();
-  private @Nullable QueueInfo queue;
+  private @Nullable String queueTopic;
 
   Caller(Authorizer authorizer, @Nullable Principal principal, ApiKind kind, MetadataState state) {
     this.authorizer = authorizer;
@@ -56,7 +55,7 @@ final class Caller implements Scope {
 
   /** Returns whether the caller may read the records of the queue that the request names. */
   boolean canReadQueue() {
-    return can(Permission.TOPIC_READ, requireNonNull(queue).getTopic());
+    return can(Permission.TOPIC_READ, requireNonNull(queueTopic));
   }
 
   @Override
@@ -127,10 +126,10 @@ final class Caller implements Scope {
   }
 
   /**
-   * Also returns the queue's name and topic. Its id, if known, is the metadata index of its
-   * creation, and the request needs no newer metadata than that.
+   * Requires a permission on a queue, and returns the queue's topic. The queue's id, if known, is
+   * the metadata index of its creation, and the request needs no newer metadata than that.
    */
-  QueueInfo requireQueue(
+  String requireQueue(
       Permission permission,
       String name,
       io.millrace.protocol.message.RequestContext context,
@@ -139,15 +138,14 @@ final class Caller implements Scope {
     if (state.index() < (id != 0 ? id : context.getMetadataIndex())) {
       throw new RejectedException(ErrorCode.NOT_READY, "The broker is loading metadata");
     }
-    String topic =
+    queueTopic =
         state
             .parts()
             .group(name)
             .filter(group -> group.type().equals("queue"))
             .orElseThrow(() -> noQueue(name))
             .topic();
-    queue = QueueInfo.newBuilder().setName(name).setTopic(topic).build();
-    return queue;
+    return queueTopic;
   }
 
   /** The handler cannot report this, because the queue might exist by then and go unchecked. */

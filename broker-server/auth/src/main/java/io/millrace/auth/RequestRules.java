@@ -42,7 +42,6 @@ import io.millrace.protocol.message.QueueAlterRequest;
 import io.millrace.protocol.message.QueueCreateRequest;
 import io.millrace.protocol.message.QueueDeleteRequest;
 import io.millrace.protocol.message.QueueDescribeRequest;
-import io.millrace.protocol.message.QueueInfo;
 import io.millrace.protocol.message.QueueListRequest;
 import io.millrace.protocol.message.QueuePurgeRequest;
 import io.millrace.protocol.message.QueueReceiveRequest;
@@ -243,37 +242,35 @@ public record RequestRules(
 
   private static void createQueue(Caller caller, QueueCreateRequest request) {
     caller.require(GROUP_ADMIN, groupOf(request.getQueue()));
-    var queue =
-        QueueInfo.newBuilder().setName(request.getQueue()).setTopic(request.getTopic()).build();
-    String deadLetters = DeadLetterNames.topic(queue.getTopic(), queue.getName());
+    String deadLetters = DeadLetterNames.topic(request.getTopic(), request.getQueue());
     if (caller.state.topic(deadLetters) == null) {
       caller.require(TOPIC_ADMIN, deadLetters);
     }
-    requireQueueTopics(caller, queue);
+    requireQueueTopics(caller, request.getQueue(), request.getTopic());
   }
 
   private static void receive(Caller caller, QueueReceiveRequest request) {
-    requireQueueTopics(
-        caller,
-        caller.requireQueue(
-            GROUP_READ, request.getQueue(), request.getContext(), request.getQueueId()));
+    String queue = request.getQueue();
+    String topic =
+        caller.requireQueue(GROUP_READ, queue, request.getContext(), request.getQueueId());
+    requireQueueTopics(caller, queue, topic);
   }
 
   private static void settle(Caller caller, QueueSettleRequest request) {
-    requireQueueTopics(
-        caller,
-        caller.requireQueue(
-            GROUP_READ, request.getQueue(), request.getContext(), request.getQueueId()));
+    String queue = request.getQueue();
+    String topic =
+        caller.requireQueue(GROUP_READ, queue, request.getContext(), request.getQueueId());
+    requireQueueTopics(caller, queue, topic);
   }
 
   private static void resolve(Caller caller, QueueResolveRequest request) {
-    requireQueueTopics(
-        caller, caller.requireQueue(GROUP_ADMIN, request.getQueue(), request.getContext(), 0));
+    String topic = caller.requireQueue(GROUP_ADMIN, request.getQueue(), request.getContext(), 0);
+    requireQueueTopics(caller, request.getQueue(), topic);
   }
 
   /** Even receiving writes to the dead-letter topic, if the consumer lets its leases expire. */
-  private static void requireQueueTopics(Caller caller, QueueInfo queue) {
-    caller.require(TOPIC_READ, queue.getTopic());
-    caller.require(TOPIC_WRITE, DeadLetterNames.topic(queue.getTopic(), queue.getName()));
+  private static void requireQueueTopics(Caller caller, String queue, String topic) {
+    caller.require(TOPIC_READ, topic);
+    caller.require(TOPIC_WRITE, DeadLetterNames.topic(topic, queue));
   }
 }
