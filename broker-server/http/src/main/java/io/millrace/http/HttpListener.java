@@ -91,8 +91,8 @@ public final class HttpListener implements Extension {
             "/health/ready", request -> readiness(broker.readiness().problems()));
     console =
         new WebConsole(broker, login, auth.authorizer().enabled() || isLocal(broker.config()));
-    server = new HttpServer(broker.executors(), monitoring, console, allowedHosts(broker.config()));
-    server.requireTls(broker.tls());
+    AllowedHosts hosts = allowedHosts(broker.config());
+    server = new HttpServer(broker.executors(), monitoring, console, hosts, broker.tls());
     broker.listening(LISTEN, server.start(broker.config().get(LISTEN)));
   }
 

@@ -158,13 +158,9 @@ final class RecordApi {
     }
     List<Row> rows = List.of();
     for (TopicPartition partition : partitions) {
-      rows =
-          mergeByTime(
-              rows,
-              read(
-                  partition,
-                  requireNonNull(from.get(partition)),
-                  requireNonNull(ends.get(partition))));
+      long first = requireNonNull(from.get(partition));
+      long end = requireNonNull(ends.get(partition));
+      rows = mergeByTime(rows, read(partition, first, end));
     }
     var next = new HashMap<>(from);
     rows.forEach(row -> next.put(new TopicPartition(topic, row.partition), row.offset + 1));
@@ -315,9 +311,7 @@ final class RecordApi {
       throw new HttpException(503, "You can run one search at a time. Retry when it has ended");
     }
     try {
-      List<Row> rows = new ArrayList<>();
-      long to = scan(partition, filter, from, requireNonNull(ends.get(partition)), rows);
-      return new Search(rows, from, to, ends.get(partition));
+      return scan(partition, filter, from, requireNonNull(ends.get(partition)));
     } finally {
       searching.release();
     }
@@ -325,11 +319,10 @@ final class RecordApi {
 
   /**
    * Scans forward until it has a page of matches, reaches {@code end} or has used up its limits.
-   * Returns the offset at which it has stopped.
    */
-  private long scan(
-      TopicPartition partition, RecordFilter filter, long from, long end, List<Row> rows)
+  private Search scan(TopicPartition partition, RecordFilter filter, long from, long end)
       throws InterruptedException {
+    List<Row> rows = new ArrayList<>();
     long to = end;
     acquireTurn();
     try (var reader = newReader(SEARCH_RECORDS);
@@ -355,7 +348,7 @@ final class RecordApi {
       if (to == from && from < end) {
         throw new HttpException(503, "No record arrived in time: " + reader.health());
       }
-      return to;
+      return new Search(rows, from, to, end);
     } finally {
       reading.release();
     }

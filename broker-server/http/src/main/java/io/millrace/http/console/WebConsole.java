@@ -1,7 +1,5 @@
 package io.millrace.http.console;
 
-import io.millrace.auth.AuthExtension;
-import io.millrace.auth.Authorizer;
 import io.millrace.auth.Principal;
 import io.millrace.broker.BrokerServices;
 import io.millrace.common.ErrorCode;
@@ -25,7 +23,6 @@ public final class WebConsole implements Route, AutoCloseable {
 
   private final BrokerServices broker;
   private final HttpLogin login;
-  private final Authorizer authorizer;
   private final Sessions sessions;
   private final boolean allowsActions;
 
@@ -33,13 +30,12 @@ public final class WebConsole implements Route, AutoCloseable {
     this.allowsActions = allowsActions;
     this.broker = broker;
     this.login = login;
-    authorizer = broker.extension(AuthExtension.class).authorizer();
-    sessions = new Sessions(broker, authorizer);
+    sessions = new Sessions(broker, login.authorizer());
   }
 
   @Override
   public Response handle(Request request) throws IOException, InterruptedException {
-    if (authorizer.enabled() && request.credentials().user() == null) {
+    if (login.authorizer().enabled() && request.credentials().user() == null) {
       // A certificate is not enough, because the console cannot present it to the other brokers.
       throw new HttpException(401, "The console requires a user name and password");
     }

@@ -60,7 +60,7 @@ public final class HttpServer implements AutoCloseable {
   private final Workers monitoringWorkers;
   private final Workers consoleWorkers;
   private final EventLoopGroup loop;
-  private volatile @Nullable ServerTls tls;
+  private final @Nullable ServerTls tls;
 
   /** Oldest first. Used only by the single event loop. */
   private final List<SocketChannel> connections = new ArrayList<>();
@@ -71,23 +71,21 @@ public final class HttpServer implements AutoCloseable {
    * @param monitoring routes by exact path. They accept any Host header, because scrapers and load
    *     balancers use names that the broker does not know.
    * @param console the route for all other paths
+   * @param tls makes the server accept only HTTPS; null for plain HTTP
    */
   public HttpServer(
       BrokerExecutors executors,
       Map<String, Route> monitoring,
       Route console,
-      AllowedHosts consoleHosts) {
+      AllowedHosts consoleHosts,
+      @Nullable ServerTls tls) {
     this.monitoring = Map.copyOf(monitoring);
     this.console = console;
     this.consoleHosts = consoleHosts;
+    this.tls = tls;
     monitoringWorkers = new Workers(executors, "http-monitoring");
     consoleWorkers = new Workers(executors, "http-console");
     loop = executors.newEventLoops("http", 1);
-  }
-
-  /** Serves only HTTPS, unless {@code tls} is null. Call it before starting. */
-  public void requireTls(@Nullable ServerTls tls) {
-    this.tls = tls;
   }
 
   /** Starts listening and returns the bound address. */

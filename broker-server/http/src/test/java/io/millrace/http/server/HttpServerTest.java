@@ -42,7 +42,8 @@ class HttpServerTest {
         new BrokerExecutors(1, new FatalErrorHandler(fatalErrors::add)),
         Map.of("/health", request -> Response.text(200, "live")),
         this::console,
-        new AllowedHosts(List.of("ops.example")));
+        new AllowedHosts(List.of("ops.example")),
+        null);
   }
 
   private Response console(Request request) throws InterruptedException {
