@@ -180,9 +180,7 @@ public final class ClusterOperations {
             .requests()
             .toLeaders(
                 AdminImpl.DELETE_RECORDS,
-                topic.partitions().stream()
-                    .map(each -> new TopicPartition(topic.name(), each.partition()))
-                    .toList(),
+                Offsets.partitions(topic),
                 context.newDeadline(),
                 (tp, id) ->
                     template.toBuilder().setTopicId(id).setPartition(tp.partition()).build());
@@ -244,12 +242,8 @@ public final class ClusterOperations {
       TopicPartition partition,
       PartitionCall.Format<E, ?, T> format,
       Function<ByteString, E> entry) {
-    var results =
-        context
-            .requests()
-            .toLeaders(
-                format, List.of(partition), context.newDeadline(), (tp, id) -> entry.apply(id));
-    return context.callbacks().deliver(requireNonNull(results.get(partition)));
+    var result = context.requests().toLeader(format, partition, context.newDeadline(), entry);
+    return context.callbacks().deliver(result);
   }
 
   /** Sends any request to the coordinator. */

@@ -14,8 +14,6 @@ import org.jspecify.annotations.Nullable;
  */
 public final class DeadLetterTopics {
 
-  public static final String SUFFIX = DeadLetterNames.SUFFIX;
-
   /** The consumer group whose offsets mark redriven and purged records. */
   public static final String PROGRESS_GROUP = DeadLetterNames.PROGRESS_GROUP;
 
@@ -25,7 +23,7 @@ public final class DeadLetterTopics {
   public static CompletableFuture<List<String>> list(Admin admin) {
     return admin
         .listTopics()
-        .thenApply(topics -> topics.stream().filter(topic -> topic.endsWith(SUFFIX)).toList());
+        .thenApply(topics -> topics.stream().filter(DeadLetterNames::isDeadLetterTopic).toList());
   }
 
   /** Returns the offset below which no record is open. */

@@ -1,7 +1,7 @@
 package io.millrace.inspect;
 
+import static io.millrace.common.DeadLetterNames.SUFFIX;
 import static io.millrace.inspect.DeadLetterTopics.PROGRESS_GROUP;
-import static io.millrace.inspect.DeadLetterTopics.SUFFIX;
 import static java.util.Objects.requireNonNull;
 
 import io.millrace.client.MillraceClient;
@@ -88,11 +88,8 @@ public final class DeadLetters {
       throws InterruptedException {
     if (!topic.endsWith(SUFFIX)) {
       throw new IllegalArgumentException(
-          "'"
-              + topic
-              + "' does not end in "
-              + SUFFIX
-              + "; 'dlq list' shows the dead-letter topics");
+          "'%s' does not end in %s; 'dlq list' shows the dead-letter topics"
+              .formatted(topic, SUFFIX));
     }
     this.client = client;
     this.admin = client.admin();
@@ -122,19 +119,18 @@ public final class DeadLetters {
 
   /** Returns the number of records in the topic, including marked ones. */
   public long stored() {
-    return partitions.stream()
-        .mapToLong(tp -> requireNonNull(ends.get(tp)) - requireNonNull(starts.get(tp)))
-        .sum();
+    return partitions.stream().mapToLong(tp -> end(tp) - start(tp)).sum();
   }
 
   /** Returns the number of records that are neither redriven nor purged. */
   public long open() {
     return partitions.stream()
-        .mapToLong(
-            tp ->
-                DeadLetterTopics.countOpen(
-                    requireNonNull(starts.get(tp)), requireNonNull(ends.get(tp)), marks.get(tp)))
+        .mapToLong(tp -> DeadLetterTopics.countOpen(start(tp), end(tp), marks.get(tp)))
         .sum();
+  }
+
+  private long start(TopicPartition partition) {
+    return requireNonNull(starts.get(partition));
   }
 
   public long end(TopicPartition partition) {
@@ -154,7 +150,7 @@ public final class DeadLetters {
     long left = selection.maxRecords();
     Map<TopicPartition, Long> from = new LinkedHashMap<>();
     for (TopicPartition tp : partitions) {
-      from.put(tp, DeadLetterTopics.firstOpen(requireNonNull(starts.get(tp)), marks.get(tp)));
+      from.put(tp, DeadLetterTopics.firstOpen(start(tp), marks.get(tp)));
     }
     Map<TopicPartition, Long> next = new LinkedHashMap<>(from);
     try (var scanner =
@@ -177,7 +173,7 @@ public final class DeadLetters {
         }
       }
     }
-    next.forEach((tp, first) -> marker.addGap(tp, first, requireNonNull(ends.get(tp))));
+    next.forEach((tp, first) -> marker.addGap(tp, first, end(tp)));
   }
 
   /** Decodes about {@link #CHUNK_BYTES} of a batch's open records, from an offset on. */
@@ -188,7 +184,7 @@ public final class DeadLetters {
     var chunkBytes = new AtomicLong();
     Batches.forEach(
         batch,
-        requireNonNull(ends.get(tp)),
+        end(tp),
         record -> {
           if (record.offset() < from || !isOpen(tp, record.offset())) {
             return true;
@@ -276,11 +272,8 @@ public final class DeadLetters {
       if (ranges.size() + (mark == null ? 0 : mark.processedAbove().size()) > MAX_RANGES) {
         throw new MillraceException(
             ErrorCode.REJECTED,
-            "more than "
-                + MAX_RANGES
-                + " separate ranges of "
-                + Formats.partition(tp)
-                + " would be marked out of order; redrive or purge the oldest ones first");
+            "more than %s separate ranges of %s would be marked out of order; redrive or purge the oldest ones first"
+                .formatted(MAX_RANGES, Formats.partition(tp)));
       }
     }
 
@@ -299,7 +292,7 @@ public final class DeadLetters {
       }
       List<ProcessedRange> ranges = pending.getOrDefault(tp, List.of());
       CommittedOffset mark = marks.get(tp);
-      if (first == requireNonNull(starts.get(tp))
+      if (first == start(tp)
           || (mark != null && mark.isProcessed(first - 1))
           || (!ranges.isEmpty() && ranges.get(ranges.size() - 1).end() == first)) {
         append(pending.computeIfAbsent(tp, p -> new ArrayList<>()), first, end);
@@ -317,7 +310,7 @@ public final class DeadLetters {
 
     /** Removes the ranges that adjoin the committed offset and returns the new committed offset. */
     private long dropBelow(TopicPartition tp, List<ProcessedRange> ranges) {
-      long below = DeadLetterTopics.firstOpen(requireNonNull(starts.get(tp)), marks.get(tp));
+      long below = DeadLetterTopics.firstOpen(start(tp), marks.get(tp));
       while (!ranges.isEmpty() && ranges.get(0).first() <= below) {
         below = Math.max(below, ranges.remove(0).end());
       }

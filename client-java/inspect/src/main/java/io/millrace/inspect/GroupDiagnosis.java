@@ -82,16 +82,10 @@ final class GroupDiagnosis {
     addHolds(each, reasons);
     addNotes(each, members, reasons);
     if (each.getProcessedCount() > 0) {
-      long above = each.getProcessedRecords();
+      String age = Formats.millis(each.getLagMillis());
       reasons.add(
-          "offset "
-              + each.getOffset()
-              + key(each)
-              + " has been unprocessed for "
-              + Formats.millis(each.getLagMillis())
-              + ", "
-              + above
-              + " later records are processed");
+          "offset %s%s has been unprocessed for %s, %s later records are processed"
+              .formatted(each.getOffset(), key(each), age, each.getProcessedRecords()));
     }
     return reasons;
   }
@@ -145,12 +139,9 @@ final class GroupDiagnosis {
                       p.getTopicId().equals(each.getTopicId())
                           && p.getPartition() == each.getPartition());
       if (pending) {
+        String owner = each.getHolder().isEmpty() ? "its owner" : "member " + each.getHolder();
         reasons.add(
-            "moves to member "
-                + member.getMember()
-                + " when "
-                + (each.getHolder().isEmpty() ? "its owner" : "member " + each.getHolder())
-                + " has released it");
+            "moves to member %s when %s has released it".formatted(member.getMember(), owner));
         return;
       }
     }

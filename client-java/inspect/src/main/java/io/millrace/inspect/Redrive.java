@@ -16,6 +16,7 @@ import io.millrace.client.producer.Producer;
 import io.millrace.client.producer.ProducerConfig;
 import io.millrace.client.producer.ProducerRecord;
 import io.millrace.common.Compression;
+import io.millrace.common.DeadLetterNames;
 import io.millrace.common.ErrorCode;
 import io.millrace.common.FailureHeaderNames;
 import io.millrace.common.Header;
@@ -251,7 +252,7 @@ public final class Redrive {
       var stored = Calls.await(producer.send(inOriginalPartition(copy(letter), letter)), timeout);
       if (waits) {
         String name = letters.topic();
-        int end = name.length() - DeadLetterTopics.SUFFIX.length();
+        int end = name.length() - DeadLetterNames.SUFFIX.length();
         String group = name.substring(topic.length() < end ? topic.length() + 1 : 0, end);
         copies.add(group, new TopicPartition(topic, stored.partition()), stored.offset());
       }
@@ -315,7 +316,7 @@ public final class Redrive {
       return headers.originTopic();
     }
     String name = letters.topic();
-    String withoutSuffix = name.substring(0, name.length() - DeadLetterTopics.SUFFIX.length());
+    String withoutSuffix = name.substring(0, name.length() - DeadLetterNames.SUFFIX.length());
     int group = withoutSuffix.lastIndexOf('.');
     return group < 0 ? withoutSuffix : withoutSuffix.substring(0, group);
   }
