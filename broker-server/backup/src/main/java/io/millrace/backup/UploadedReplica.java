@@ -204,11 +204,8 @@ public final class UploadedReplica {
     long term = conversion.term(original.getLeaderTerm());
     var voters = GroupConfiguration.newBuilder();
     brokers.forEach(broker -> voters.addPeers(new RaftMember(broker, 0).toString()));
-    log()
-        .append(
-            List.of(
-                new BatchEntry(
-                    index, term, ControlBatch.encode(ControlType.CONF, voters.build()))));
+    ByteBuffer configuration = ControlBatch.encode(ControlType.CONF, voters.build());
+    log().append(List.of(new BatchEntry(index, term, configuration)));
     for (ByteBuffer marker : markers) {
       log().append(List.of(new BatchEntry(log().lastIndex() + 1, term, marker)));
     }
