@@ -264,7 +264,7 @@ public final class EmbeddedCluster implements AutoCloseable {
   private int powerLosses;
 
   /** Removes a temporary directory if the JVM exits before {@link #close}. */
-  private final Thread exitHook = new Thread(this::deleteOnExit, "millrace-embedded-exit");
+  private final Thread exitHook;
 
   private EmbeddedCluster(Builder builder) throws IOException {
     initialBrokers = builder.brokers;
@@ -275,16 +275,13 @@ public final class EmbeddedCluster implements AutoCloseable {
     directory =
         requireNonNull(
             temporary ? Files.createTempDirectory("millrace-embedded") : builder.directory);
+    exitHook = new Thread(() -> deleteOnExit(directory.toFile()), "millrace-embedded-exit");
     if (temporary) {
       Runtime.getRuntime().addShutdownHook(exitHook);
     }
   }
 
   /** The JVM deletes these files after all shutdown hooks, which may still be using the brokers. */
-  private void deleteOnExit() {
-    deleteOnExit(directory.toFile());
-  }
-
   private static void deleteOnExit(File file) {
     file.deleteOnExit();
     for (File child : Objects.requireNonNullElse(file.listFiles(), new File[0])) {
@@ -317,12 +314,8 @@ public final class EmbeddedCluster implements AutoCloseable {
 
   /** Adopts the brokers of a directory that an earlier cluster used. */
   private void findEarlierBrokers() throws IOException {
-    List<Path> names;
-    try (Stream<Path> files = Files.list(directory)) {
-      names = files.map(Path::getFileName).toList();
-    }
-    for (Path name : names) {
-      Matcher broker = BROKER_DIRECTORY.matcher(name.toString());
+    for (Path child : newDisk().list(directory)) {
+      Matcher broker = BROKER_DIRECTORY.matcher(child.getFileName().toString());
       if (broker.matches()) {
         int id = Integer.parseInt(broker.group(1));
         String cluster = DataDirectory.clusterOf(disks.apply(id), dataDirectory(id));
