@@ -25,6 +25,7 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.CountDownLatch;
+import java.util.concurrent.atomic.AtomicReference;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
@@ -180,8 +181,8 @@ class ConsumerLogTest extends ConsumerFixture {
     Subscription subscription =
         client.subscribe(config, record -> new CountDownLatch(record.partition()).await());
 
-    advanceWithGoodRecordsUntilStalled(subscription, "t", Duration.ofMillis(500));
-    assertThat(subscription.problem().orElseThrow()).contains("offset 0 of t-3 is unfinished");
+    assertThat(awaitStallAmongGoodRecords(subscription, "t", Duration.ofMillis(500)))
+        .contains("offset 0 of t-3 is unfinished");
   }
 
   @Test
@@ -197,12 +198,18 @@ class ConsumerLogTest extends ConsumerFixture {
               }
             });
 
-    advanceWithGoodRecordsUntilStalled(subscription, "one", Duration.ofSeconds(2));
-    assertThat(subscription.problem().orElseThrow()).contains("offset 0 of one-0", "not yet");
+    assertThat(awaitStallAmongGoodRecords(subscription, "one", Duration.ofSeconds(2)))
+        .contains("offset 0 of one-0", "not yet");
   }
 
-  private void advanceWithGoodRecordsUntilStalled(
+  /**
+   * Returns the first problem that is about a record. Skipping time can also make a request in
+   * flight time out, and the subscription then rightly reports for a moment that it has no
+   * coordinator.
+   */
+  private String awaitStallAmongGoodRecords(
       Subscription subscription, String topic, Duration step) {
+    var problem = new AtomicReference<String>();
     try (var producer = client.producer()) {
       new ManualClock(cluster, client)
           .advanceUntil(
@@ -212,9 +219,11 @@ class ConsumerLogTest extends ConsumerFixture {
                 producer.send(Records.to(topic, 0, "good"));
                 producer.flush();
                 await().until(() -> subscription.stats().handled() > handled);
-                return subscription.problem().isPresent();
+                problem.set(subscription.problem().orElse(""));
+                return problem.get().startsWith("offset ");
               });
     }
+    return problem.get();
   }
 
   @Test
