@@ -40,8 +40,10 @@
     <sbom.directory>${project.build.outputDirectory}/META-INF/sbom</sbom.directory>
     <test.limits.directory>${maven.multiModuleProjectDirectory}/.mvn/test-limits</test.limits.directory>
     <test.forks>1</test.forks>
-    <!-- The default integration tests mostly wait. The others start processes, so fewer run at once. -->
-    <it.forks>6</it.forks>
+    <!-- The default integration tests mostly wait, so they run concurrently and share the warm-up of
+         one JVM. A profile that adds the others runs one class at a time in each of several JVMs. -->
+    <it.forks>1</it.forks>
+    <it.concurrent>true</it.concurrent>
     <skipTests>false</skipTests>
     <skipUnitTests>${skipTests}</skipUnitTests>
     <!-- The integration tests that run without a profile. A module with many of them lists some. -->
@@ -735,6 +737,7 @@
       <properties>
         <it.includes>*IT</it.includes>
         <it.forks>3</it.forks>
+        <it.concurrent>false</it.concurrent>
         <maven.javadoc.skip>false</maven.javadoc.skip>
         <skipReleaseArchive>false</skipReleaseArchive>
       </properties>
@@ -878,6 +881,7 @@
       <properties>
         <it.includes>*IT</it.includes>
         <it.forks>3</it.forks>
+        <it.concurrent>false</it.concurrent>
         <skipReleaseArchive>false</skipReleaseArchive>
         <excludedGroups>compat,browser,torture</excludedGroups>
         <skipTorture>${skipTests}</skipTorture>
@@ -889,6 +893,7 @@
       <properties>
         <it.includes>*IT</it.includes>
         <it.forks>3</it.forks>
+        <it.concurrent>false</it.concurrent>
         <groups>compat</groups>
         <excludedGroups/>
       </properties>
@@ -899,6 +904,7 @@
       <properties>
         <it.includes>*IT</it.includes>
         <it.forks>3</it.forks>
+        <it.concurrent>false</it.concurrent>
         <groups>browser</groups>
         <excludedGroups/>
       </properties>
@@ -909,6 +915,7 @@
       <properties>
         <it.includes>*IT</it.includes>
         <it.forks>3</it.forks>
+        <it.concurrent>false</it.concurrent>
         <skipReleaseArchive>false</skipReleaseArchive>
         <excludedGroups>torture</excludedGroups>
         <skipTorture>${skipTests}</skipTorture>

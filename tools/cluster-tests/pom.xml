@@ -143,6 +143,17 @@
             <millrace.version>${project.version}</millrace.version>
             <millrace.default.tests>${it.default}</millrace.default.tests>
           </systemPropertyVariables>
+          <properties>
+            <!-- Each class has its own cluster, and its tests run one after another. -->
+            <configurationParameters>
+              junit.jupiter.execution.parallel.enabled=${it.concurrent}
+              junit.jupiter.execution.parallel.mode.classes.default=concurrent
+              junit.jupiter.execution.parallel.config.strategy=fixed
+              junit.jupiter.execution.parallel.config.fixed.parallelism=6
+              junit.jupiter.execution.parallel.config.fixed.max-pool-size=6
+              junit.jupiter.testclass.order.default=org.junit.jupiter.api.ClassOrderer$OrderAnnotation
+            </configurationParameters>
+          </properties>
         </configuration>
         <executions>
           <!-- The long torture runs check progress, so they get the machine to themselves. -->

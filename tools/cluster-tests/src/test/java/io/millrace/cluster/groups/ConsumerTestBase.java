@@ -18,11 +18,13 @@ import java.util.ArrayList;
 import java.util.Collections;
 import java.util.List;
 import java.util.Map;
+import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.atomic.AtomicInteger;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.TestInfo;
 
 /** Provides three brokers, and a client, topic name and group name for each test. */
 public abstract class ConsumerTestBase {
@@ -33,8 +35,10 @@ public abstract class ConsumerTestBase {
   public static final Duration LONG = Duration.ofMillis(ClusterFixture.WAIT_MILLIS);
   private static final AtomicInteger NUMBER = new AtomicInteger();
 
-  protected static ClusterFixture cluster;
+  /** Subclasses may run concurrently, so each has its own cluster. */
+  private static final Map<Class<?>, ClusterFixture> CLUSTERS = new ConcurrentHashMap<>();
 
+  protected final ClusterFixture cluster = CLUSTERS.get(getClass());
   private final List<MillraceClient> clients = new ArrayList<>();
   protected final List<String> seen = Collections.synchronizedList(new ArrayList<>());
   protected MillraceClient client;
@@ -42,20 +46,21 @@ public abstract class ConsumerTestBase {
   protected String group;
 
   @BeforeAll
-  protected static void startCluster() throws Exception {
-    cluster = ClusterFixture.builder().brokers(3).start();
+  protected static void startCluster(TestInfo test) throws Exception {
+    CLUSTERS.put(test.getTestClass().orElseThrow(), ClusterFixture.builder().brokers(3).start());
   }
 
   @AfterAll
-  protected static void stopCluster() throws Exception {
-    cluster.close();
+  protected static void stopCluster(TestInfo test) throws Exception {
+    CLUSTERS.remove(test.getTestClass().orElseThrow()).close();
   }
 
   @BeforeEach
   void begin() {
     client = newClient();
-    topic = "t" + NUMBER.incrementAndGet();
-    group = "g" + NUMBER.get();
+    int number = NUMBER.incrementAndGet();
+    topic = "t" + number;
+    group = "g" + number;
   }
 
   @AfterEach

@@ -43,10 +43,12 @@ import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.Semaphore;
 import java.util.function.Predicate;
 import java.util.stream.Collectors;
+import org.junit.jupiter.api.Order;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
 /** Tests queues through the public client API, against three brokers. */
+@Order(1) // It takes the longest, so it starts first.
 class QueueConsumerIT extends ConsumerTestBase {
 
   private static final Duration HOUR = Duration.ofHours(1);

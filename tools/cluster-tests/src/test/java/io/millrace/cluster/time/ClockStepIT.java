@@ -91,7 +91,7 @@ class ClockStepIT extends ConsumerTestBase {
     client.subscribeQueue(QueueConsumerConfig.builder(group).build(), job -> see(job.record()));
   }
 
-  private static void setClocks(Duration error) {
+  private void setClocks(Duration error) {
     cluster.ids().forEach(id -> cluster.broker(id).faults().skewClock(error.toMillis()));
   }
 }
