@@ -7,7 +7,7 @@ import io.millrace.client.consumer.BatchHandler;
 import io.millrace.client.consumer.Consumer;
 import io.millrace.client.consumer.ConsumerConfig;
 import io.millrace.client.consumer.ConsumerRecord;
-import io.millrace.client.consumer.HandlerInterceptor.Call;
+import io.millrace.client.consumer.HandlerObserver.Call;
 import io.millrace.client.consumer.Reader;
 import io.millrace.client.consumer.ReaderConfig;
 import io.millrace.client.consumer.RecordHandler;
@@ -314,12 +314,12 @@ public final class MillraceClient implements AutoCloseable {
     checkOpen();
     Checks.notNull("config", config);
     FailurePublisher publisher = new FailurePublisher(context, admin, this::producer);
-    Handler<ConsumerRecord<K, V>> intercepted =
-        handler.intercepted(
-            config.interceptors(), records -> new Call(config.group(), null, List.copyOf(records)));
+    Handler<ConsumerRecord<K, V>> observed =
+        handler.observed(
+            config.observers(), records -> new Call(config.group(), null, List.copyOf(records)));
     return start(
         new HandlerSubscription<>(
-            context, config, new RecordDecoder<>(keys, values), publisher, intercepted));
+            context, config, new RecordDecoder<>(keys, values), publisher, observed));
   }
 
   private <M extends AbstractGroupMember<?, ?>> M start(M member) {
@@ -393,9 +393,9 @@ public final class MillraceClient implements AutoCloseable {
       Handler<QueueRecord<K, V>> handler) {
     checkOpen();
     Checks.notNull("config", config);
-    Handler<QueueRecord<K, V>> intercepted =
-        handler.intercepted(
-            config.interceptors(),
+    Handler<QueueRecord<K, V>> observed =
+        handler.observed(
+            config.observers(),
             jobs ->
                 new Call(
                     null,
@@ -403,7 +403,7 @@ public final class MillraceClient implements AutoCloseable {
                     jobs.stream().<ConsumerRecord<?, ?>>map(QueueRecord::record).toList()));
     var decoder = new RecordDecoder<>(keys, values);
     return register(
-        QueueWorkers.start(context, queueJobs, config, decoder, intercepted, consumers::remove));
+        QueueWorkers.start(context, queueJobs, config, decoder, observed, consumers::remove));
   }
 
   private <M extends StagedClose> M register(M member) {

@@ -127,7 +127,7 @@ final class ListenerFactory {
     }
     ConsumerConfig.Builder builder = ConsumerConfig.builder(settings);
     executor(annotation.executor(), resolve(annotation.group())).ifPresent(builder::executor);
-    instrumentations.forEach(builder::interceptor);
+    instrumentations.forEach(builder::observer);
     FailurePolicy.Builder policy = FailurePolicy.builder(settings);
     classifier(annotation.classifier()).ifPresent(policy::classifier);
     ConsumerConfig config = builder.failurePolicy(policy.build()).build();
@@ -181,7 +181,7 @@ final class ListenerFactory {
     QueueConsumerConfig.Builder builder = QueueConsumerConfig.builder(settings);
     executor(annotation.executor(), resolve(annotation.queue())).ifPresent(builder::executor);
     classifier(annotation.classifier()).ifPresent(builder::classifier);
-    instrumentations.forEach(builder::interceptor);
+    instrumentations.forEach(builder::observer);
     QueueConsumerConfig config = builder.build();
 
     Serde<Object> keys = serdes.reader(method.keyType());

@@ -45,7 +45,7 @@ public record ConsumerConfig(
     FailurePolicy failurePolicy,
     RebalanceListener rebalanceListener,
     ErrorListener errorListener,
-    List<HandlerInterceptor> interceptors) {
+    List<HandlerObserver> observers) {
 
   /** The limit on topic plus group name that keeps dead-letter topic names legal. */
   private static final int MAX_COMBINED_NAME_LENGTH = 244;
@@ -88,7 +88,7 @@ public record ConsumerConfig(
     Checks.notNull("failurePolicy", failurePolicy);
     Checks.notNull("rebalanceListener", rebalanceListener);
     Checks.notNull("errorListener", errorListener);
-    interceptors = List.copyOf(Checks.notNull("interceptors", interceptors));
+    observers = List.copyOf(Checks.notNull("observers", observers));
   }
 
   private static void checkNameLength(String topic, String group) {
@@ -216,7 +216,7 @@ public record ConsumerConfig(
     private FailurePolicy failurePolicy = FailurePolicy.builder().build();
     private RebalanceListener rebalanceListener = new RebalanceListener() {};
     private ErrorListener errorListener = error -> {};
-    private final List<HandlerInterceptor> interceptors = new ArrayList<>();
+    private final List<HandlerObserver> observers = new ArrayList<>();
 
     private Builder(String group, List<String> topics) {
       this.group = group;
@@ -393,11 +393,11 @@ public record ConsumerConfig(
     }
 
     /**
-     * Adds an interceptor, such as {@code ClientMetrics}, around the handler and the interceptors
-     * that were added before. A polling consumer has no handler, and ignores it. Default: none.
+     * Adds an observer of the handler's calls, such as {@code ClientMetrics}. The last one added
+     * begins first. A polling consumer has no handler, and ignores it. Default: none.
      */
-    public Builder interceptor(HandlerInterceptor interceptor) {
-      interceptors.add(Checks.notNull("interceptor", interceptor));
+    public Builder observer(HandlerObserver observer) {
+      observers.add(Checks.notNull("observer", observer));
       return this;
     }
 
@@ -425,7 +425,7 @@ public record ConsumerConfig(
           failurePolicy,
           rebalanceListener,
           errorListener,
-          interceptors);
+          observers);
     }
   }
 }

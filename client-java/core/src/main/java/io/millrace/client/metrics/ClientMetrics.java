@@ -7,7 +7,6 @@ import io.micrometer.core.instrument.Meter;
 import io.micrometer.core.instrument.MeterRegistry;
 import io.micrometer.core.instrument.Tags;
 import io.micrometer.core.instrument.Timer;
-import io.millrace.client.consumer.ConsumerRecord;
 import io.millrace.client.consumer.ConsumerStats;
 import io.millrace.client.consumer.GroupMember;
 import io.millrace.client.internal.util.Checks;
@@ -21,6 +20,7 @@ import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Supplier;
 import java.util.function.ToDoubleFunction;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Publishes the metrics of producers and consumers to a Micrometer registry. The application must
@@ -29,7 +29,7 @@ import java.util.function.ToDoubleFunction;
  * <pre>{@code
  * ClientMetrics metrics = new ClientMetrics(registry, "billing");
  * Producer<byte[], byte[]> producer = metrics.producer(client.producer());
- * ConsumerConfig config = ConsumerConfig.builder("billing", "orders").interceptor(metrics).build();
+ * ConsumerConfig config = ConsumerConfig.builder("billing", "orders").observer(metrics).build();
  * Subscription subscription = client.subscribe(config, this::process);
  * metrics.monitor(subscription);
  * }</pre>
@@ -69,8 +69,8 @@ public final class ClientMetrics extends Instrumentation implements AutoCloseabl
   }
 
   @Override
-  Measurement beginHandler(Owner owner, List<ConsumerRecord<?, ?>> records) {
-    return time("handler", tagsOf(owner), topicOf(records));
+  public Measurement begin(Call call) {
+    return time("handler", tagsOf(Owner.of(call)), topicOf(call.records()));
   }
 
   /** Sets both tags, because Prometheus requires the same ones for all meters of a name. */
@@ -80,12 +80,11 @@ public final class ClientMetrics extends Instrumentation implements AutoCloseabl
 
   private Measurement time(String operation, Tags tags, String topic) {
     long startNanos = System.nanoTime();
-    return new Measurement(
-        () -> () -> {}, failure -> record(operation, tags, topic, failure, startNanos));
+    return failure -> record(operation, tags, topic, failure, startNanos);
   }
 
   private void record(
-      String operation, Tags tags, String topic, Throwable failure, long startNanos) {
+      String operation, Tags tags, String topic, @Nullable Throwable failure, long startNanos) {
     String error = failure == null ? "none" : failure.getClass().getSimpleName();
     timers
         .computeIfAbsent(new TimerKey(operation, tags, topic, error), this::register)

@@ -11,6 +11,7 @@ import io.millrace.client.producer.ProducerRecord;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Continues a trace from a producer to the handlers of groups and queues, through Micrometer
@@ -20,7 +21,7 @@ import java.util.Map;
  * <pre>{@code
  * ClientTracing tracing = new ClientTracing(observationRegistry);
  * Producer<byte[], byte[]> producer = tracing.producer(client.producer());
- * QueueConsumerConfig config = QueueConsumerConfig.builder("mail").interceptor(tracing).build();
+ * QueueConsumerConfig config = QueueConsumerConfig.builder("mail").observer(tracing).build();
  * client.subscribeQueue(config, this::process);
  * }</pre>
  *
@@ -54,7 +55,9 @@ public final class ClientTracing extends Instrumentation {
   }
 
   @Override
-  Measurement beginHandler(Owner owner, List<ConsumerRecord<?, ?>> records) {
+  public Measurement begin(Call call) {
+    Owner owner = Owner.of(call);
+    List<ConsumerRecord<?, ?>> records = call.records();
     ConsumerRecord<?, ?> record = records.get(0);
     ReceiverContext<ConsumerRecord<?, ?>> context =
         new ReceiverContext<>(ConsumerRecord::header, Kind.CONSUMER);
@@ -79,14 +82,22 @@ public final class ClientTracing extends Instrumentation {
         .lowCardinalityKeyValue("messaging.destination.name", topic);
   }
 
+  /** Makes the observation the thread's current one, until the call leaves the thread. */
   private static Measurement measure(Observation observation) {
-    return new Measurement(
-        () -> observation.openScope()::close,
-        failure -> {
-          if (failure != null) {
-            observation.error(failure);
-          }
-          observation.stop();
-        });
+    Observation.Scope scope = observation.openScope();
+    return new Measurement() {
+      @Override
+      public void leaveThread() {
+        scope.close();
+      }
+
+      @Override
+      public void end(@Nullable Throwable failure) {
+        if (failure != null) {
+          observation.error(failure);
+        }
+        observation.stop();
+      }
+    };
   }
 }

@@ -1,5 +1,6 @@
 package io.millrace.client.metrics;
 
+import io.millrace.client.internal.handle.Measurements;
 import io.millrace.client.producer.Producer;
 import io.millrace.client.producer.ProducerRecord;
 import io.millrace.client.producer.RecordMetadata;
@@ -13,13 +14,13 @@ record InstrumentedProducer<K, V>(Producer<K, V> producer, Instrumentation instr
   @Override
   public CompletableFuture<RecordMetadata> send(ProducerRecord<? super K, V> record) {
     var send = instrumentation.beginSend(record);
-    return send.measurement().during(() -> producer.send(send.record()));
+    return Measurements.measure(send.measurement(), () -> producer.send(send.record()));
   }
 
   @Override
   public CompletableFuture<RecordMetadata> trySend(ProducerRecord<? super K, V> record) {
     var send = instrumentation.beginSend(record);
-    return send.measurement().during(() -> producer.trySend(send.record()));
+    return Measurements.measure(send.measurement(), () -> producer.trySend(send.record()));
   }
 
   @Override

@@ -1,7 +1,7 @@
 package io.millrace.client.queue;
 
 import io.millrace.client.consumer.FailureKind;
-import io.millrace.client.consumer.HandlerInterceptor;
+import io.millrace.client.consumer.HandlerObserver;
 import io.millrace.client.consumer.Prefetch;
 import io.millrace.client.errors.ErrorListener;
 import io.millrace.client.internal.util.Checks;
@@ -32,7 +32,7 @@ public record QueueConsumerConfig(
     boolean waitForQueue,
     Function<Throwable, @Nullable FailureKind> classifier,
     ErrorListener errorListener,
-    List<HandlerInterceptor> interceptors) {
+    List<HandlerObserver> observers) {
 
   public QueueConsumerConfig {
     Checks.queueName(queue);
@@ -45,7 +45,7 @@ public record QueueConsumerConfig(
     Checks.between("handlerTimeout", handlerTimeout, Duration.ZERO, Duration.ofDays(30));
     Checks.notNull("classifier", classifier);
     Checks.notNull("errorListener", errorListener);
-    interceptors = List.copyOf(Checks.notNull("interceptors", interceptors));
+    observers = List.copyOf(Checks.notNull("observers", observers));
   }
 
   /** Returns a builder for a consumer of a queue. */
@@ -93,7 +93,7 @@ public record QueueConsumerConfig(
     private boolean waitForQueue;
     private Function<Throwable, @Nullable FailureKind> classifier = FailureKind::of;
     private ErrorListener errorListener = error -> {};
-    private final List<HandlerInterceptor> interceptors = new ArrayList<>();
+    private final List<HandlerObserver> observers = new ArrayList<>();
 
     private Builder(String queue) {
       this.queue = queue;
@@ -199,11 +199,11 @@ public record QueueConsumerConfig(
     }
 
     /**
-     * Adds an interceptor, such as {@code ClientMetrics}, around the handler and the interceptors
-     * that were added before. A polling consumer has no handler, and ignores it. Default: none.
+     * Adds an observer of the handler's calls, such as {@code ClientMetrics}. The last one added
+     * begins first. A polling consumer has no handler, and ignores it. Default: none.
      */
-    public Builder interceptor(HandlerInterceptor interceptor) {
-      interceptors.add(Checks.notNull("interceptor", interceptor));
+    public Builder observer(HandlerObserver observer) {
+      observers.add(Checks.notNull("observer", observer));
       return this;
     }
 
@@ -221,7 +221,7 @@ public record QueueConsumerConfig(
           waitForQueue,
           classifier,
           errorListener,
-          interceptors);
+          observers);
     }
   }
 }

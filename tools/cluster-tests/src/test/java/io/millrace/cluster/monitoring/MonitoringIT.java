@@ -310,7 +310,7 @@ class MonitoringIT extends MonitoringTestBase {
         var producer = metrics.producer(client.producer());
         var subscription =
             client.subscribe(
-                ConsumerConfig.builder("stats", "clicks").interceptor(metrics).build(),
+                ConsumerConfig.builder("stats", "clicks").observer(metrics).build(),
                 MonitoringTestBase::rejectFirst)) {
       metrics.monitor(subscription);
       for (int bytes : new int[] {1, 1, 1, 2 << 20}) {

@@ -82,7 +82,7 @@ class PrometheusIT extends MonitoringTestBase {
     var registry = new SimpleMeterRegistry();
     client.subscribeQueue(
         QueueConsumerConfig.builder("workers")
-            .interceptor(new ClientMetrics(registry, "test"))
+            .observer(new ClientMetrics(registry, "test"))
             .build(),
         job -> rejectFirst(job.record()));
     assertThat(firingAlerts()).isEmpty();

@@ -73,7 +73,7 @@ class TracingIT extends ConsumerTestBase {
     SpanData send = sendInARequest();
 
     client.subscribeQueue(
-        QueueConsumerConfig.builder(group).interceptor(tracing).build(),
+        QueueConsumerConfig.builder(group).observer(tracing).build(),
         job -> {
           seen.add(Span.current().getSpanContext().getSpanId());
           if (job.deliveryCount() == 1) {
@@ -100,11 +100,7 @@ class TracingIT extends ConsumerTestBase {
     var stage = new CompletableFuture<Void>();
 
     client.subscribeAsync(
-        config()
-            .workers(2)
-            .interceptor(tracing)
-            .interceptor(new ClientMetrics(meters, "test"))
-            .build(),
+        config().workers(2).observer(tracing).observer(new ClientMetrics(meters, "test")).build(),
         Serdes.bytes(),
         Serdes.bytes(),
         record -> {
@@ -131,7 +127,7 @@ class TracingIT extends ConsumerTestBase {
     client.producer().send(record("ben", "salt")).get();
 
     client.subscribeBatch(
-        config().batchSize(2).batchWait(Duration.ofSeconds(20)).interceptor(tracing).build(),
+        config().batchSize(2).batchWait(Duration.ofSeconds(20)).observer(tracing).build(),
         Serdes.bytes(),
         Serdes.bytes(),
         batch -> {});

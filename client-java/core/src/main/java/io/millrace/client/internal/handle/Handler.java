@@ -1,6 +1,6 @@
 package io.millrace.client.internal.handle;
 
-import io.millrace.client.consumer.HandlerInterceptor;
+import io.millrace.client.consumer.HandlerObserver;
 import java.util.List;
 import java.util.Objects;
 import java.util.concurrent.CompletionStage;
@@ -39,14 +39,16 @@ public record Handler<R>(Async<List<R>> body, boolean blocks, boolean takesBatch
     return new Handler<>(completed(handler), true, true);
   }
 
-  /** Returns this handler inside the interceptors, of which the last is the outermost. */
-  public Handler<R> intercepted(
-      List<HandlerInterceptor> interceptors, Function<List<R>, HandlerInterceptor.Call> describe) {
+  /** Returns this handler inside the observers, of which the last is the outermost. */
+  public Handler<R> observed(
+      List<HandlerObserver> observers, Function<List<R>, HandlerObserver.Call> describe) {
     Async<List<R>> outer = body;
-    for (HandlerInterceptor interceptor : interceptors) {
+    for (HandlerObserver observer : observers) {
       Async<List<R>> inner = outer;
       outer =
-          records -> interceptor.intercept(describe.apply(records), () -> inner.handle(records));
+          records ->
+              Measurements.measure(
+                  observer.begin(describe.apply(records)), () -> inner.handle(records));
     }
     return new Handler<>(outer, blocks, takesBatches);
   }
