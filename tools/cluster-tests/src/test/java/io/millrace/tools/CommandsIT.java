@@ -520,8 +520,8 @@ class CommandsIT {
     assertThat(produce.get("recordsPerSecond").getAsDouble()).isPositive();
     assertThat(produce.get("p99Millis").getAsDouble())
         .isGreaterThanOrEqualTo(produce.get("p50Millis").getAsDouble());
-    // The warm-up ends with a whole poll.
-    assertThat(consume.get("records").getAsLong()).isBetween(1L, 20_000L);
+    // The warm-up ends with a whole poll, of at most 400 records.
+    assertThat(consume.get("records").getAsLong()).isBetween(15_600L, 16_000L);
     assertThat(consume.get("mibPerSecond").getAsDouble()).isPositive();
   }
 

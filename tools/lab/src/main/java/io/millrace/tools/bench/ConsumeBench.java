@@ -19,7 +19,11 @@ import picocli.CommandLine.Option;
  */
 @Command(name = "consume", description = "Measure read throughput from the start of a topic.")
 final class ConsumeBench extends ThroughputBench {
-  private static final Prefetch PREFETCH = Prefetch.of(100_000).withMaxPollRecords(25_000);
+  private static final int PREFETCH_RECORDS = 100_000;
+  private static final int MAX_POLL_RECORDS = 25_000;
+
+  /** The warm-up and the run end with a whole poll, so a poll must be a small part of the count. */
+  private static final int MIN_POLLS = 50;
 
   @Option(names = "--count", paramLabel = "N", description = "Number of records. Default: all")
   private Long records;
@@ -38,8 +42,10 @@ final class ConsumeBench extends ThroughputBench {
           "topic %s has only %,d records; fill it with: bin/millrace bench produce %s",
           topic, available, topic);
     }
+    int perPoll = (int) Math.max(1, Math.min(MAX_POLL_RECORDS, count / MIN_POLLS));
+    Prefetch prefetch = Prefetch.of(PREFETCH_RECORDS).withMaxPollRecords(perPoll);
     try (Trial trial = newTrial(ProducerConfig.builder().build());
-        var reader = client().reader(ReaderConfig.builder().prefetch(PREFETCH).build())) {
+        var reader = client().reader(ReaderConfig.builder().prefetch(prefetch).build())) {
       reader.assign(partitions);
       Driver.Receiver receiver = (timeout, action) -> poll(reader, timeout, action);
       Trial.Phase measured =
