@@ -297,7 +297,7 @@ public final class RestoreCommand extends ClientCommand {
     return preview;
   }
 
-  /** Connects on the first call. Listing and verifying a backup need no cluster. */
+  /** Connects if necessary. Only the steps that need a cluster call this, unlike a listing. */
   private Brokers brokers() {
     return new Brokers(admin(), requestTimeout());
   }

@@ -39,7 +39,7 @@ import picocli.CommandLine.Option;
 @Command(
     name = "dump",
     description = {
-      "Print the batches of a log, or the content of a Raft hard state file.",
+      "Print the batches of a log or a compacted file, or the content of a Raft hard state file.",
       "The broker may be running. Exits with 1 if a file is corrupt."
     })
 final class DumpCommand extends Subcommand {

@@ -46,7 +46,9 @@ public final class Workload implements AutoCloseable {
   /**
    * Starts to send.
    *
+   * @param keys the number of keys, which the records use in turn
    * @param rate records per second, or 0 for no limit
+   * @param maxRecords the number of records after which it stops by itself
    */
   public void start(int keys, double rate, long maxRecords, AckListener listener) {
     sender = Threads.start("millrace-workload", () -> sendAll(keys, rate, maxRecords, listener));

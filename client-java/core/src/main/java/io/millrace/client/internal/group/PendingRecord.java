@@ -73,7 +73,7 @@ public final class PendingRecord extends HeldRecord {
    * copied, because that queue may be filed under the array that the application would get.
    */
   public <K, V> ConsumerRecord<K, V> decodeForPoll(RecordDecoder<K, V> decoder) throws IOException {
-    boolean wasQueued = orderingKey != this;
+    boolean wasQueued = orderingKey != this; // GroupSource.add replaces it with the queue.
     return wasQueued ? decode(decoder) : remember(decoder.decodeForPoll(record, failures + 1));
   }
 

@@ -84,6 +84,7 @@ final class Sender implements Runnable {
     this.deliveryTimeoutNanos = config.deliveryTimeout().toNanos();
     Backoff backoff =
         new Backoff(config.retryBackoff().toMillis(), config.retryBackoffMax().toMillis());
+    // Each part reads fields of this sender in its constructor, so the order matters.
     this.outcomes = new BatchOutcomes(this, metadata, backoff);
     this.producerId = new ProducerIdSource(this, metadata, backoff);
     this.requests = new ProduceRequests(this, context, config);
