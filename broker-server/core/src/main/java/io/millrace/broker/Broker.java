@@ -152,28 +152,31 @@ public final class Broker implements AutoCloseable {
     for (Extension extension : extensions.all()) {
       extension.start(services);
     }
-    HostPort forwardedAdvertised = context.config.get(BrokerConfig.FORWARDED_ADVERTISED);
-    RegisterBroker self =
-        RegisterBroker.newBuilder()
-            .setId(context.self.id())
-            .setIncarnation(Uuids.toBytes(context.self.incarnation()))
-            .setHost(advertised.getHostString())
-            .setPort(advertised.getPort())
-            .setForwardedAddress(Objects.toString(forwardedAdvertised, ""))
-            .setKafkaAddress(Objects.toString(kafkaAddress, ""))
-            .setKafkaForwardedAddress(Objects.toString(kafkaForwardedAddress, ""))
-            .setRack(context.config.get(BrokerConfig.BROKER_RACK))
-            .setVersion(VERSION)
-            .setMaxFeatureLevel(MetadataState.MAX_FEATURE_LEVEL)
-            .setMaxPartitions(context.config.get(BrokerConfig.MAX_PARTITIONS))
-            .addAllBootstrapVoters(context.directory.bootstrapVoters())
-            .build();
-    raft.firstStart.whenDecided(() -> cluster.registrar.register(self));
+    raft.firstStart.whenDecided(() -> cluster.registrar.register(registration()));
     context.scheduler.schedule(RECOVERY_CHECK_MILLIS, this::checkRecovered);
     context.scheduler.schedule(DISK_CHECK_MILLIS, this::checkDisk);
     checkCertificate();
     synchronizeClock();
     saveClock();
+  }
+
+  /** Describes this broker. The bootstrap voters are known only once its first start is decided. */
+  private RegisterBroker registration() {
+    HostPort forwarded = context.config.get(BrokerConfig.FORWARDED_ADVERTISED);
+    return RegisterBroker.newBuilder()
+        .setId(context.self.id())
+        .setIncarnation(Uuids.toBytes(context.self.incarnation()))
+        .setHost(advertised.getHostString())
+        .setPort(advertised.getPort())
+        .setForwardedAddress(Objects.toString(forwarded, ""))
+        .setKafkaAddress(Objects.toString(kafkaAddress, ""))
+        .setKafkaForwardedAddress(Objects.toString(kafkaForwardedAddress, ""))
+        .setRack(context.config.get(BrokerConfig.BROKER_RACK))
+        .setVersion(VERSION)
+        .setMaxFeatureLevel(MetadataState.MAX_FEATURE_LEVEL)
+        .setMaxPartitions(context.config.get(BrokerConfig.MAX_PARTITIONS))
+        .addAllBootstrapVoters(context.directory.bootstrapVoters())
+        .build();
   }
 
   private void synchronizeClock() {
