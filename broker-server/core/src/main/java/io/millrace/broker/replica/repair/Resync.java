@@ -251,13 +251,13 @@ final class Resync {
     }
   }
 
-  /** Installs the source's checkpoint, which is mandatory if the log does not start at index 1. */
+  /** Installs the source's checkpoint. If it has none, the log must start at index 1. */
   private void copyCheckpoint(PeerLog source) throws IOException, InterruptedException {
     PartitionLog log = target.log();
     Checkpoint checkpoint = target.fetchCheckpoint(source);
     if (checkpoint == null) {
       if (log.firstIndex() > 1) {
-        throw new SourceChangedException(source, "it has no checkpoint for the deleted log prefix");
+        copyWholeLog(source);
       }
       return;
     }
@@ -271,5 +271,14 @@ final class Resync {
       target.advanceTerm(checkpoint.getTerm());
       store.write(checkpoint);
     }
+  }
+
+  /** Replaces a log that lacks its first entries, when no checkpoint can stand in for them. */
+  private void copyWholeLog(PeerLog source) throws IOException, InterruptedException {
+    if (!source.canRead(1, source.lastIndex() + 1)) {
+      throw new SourceChangedException(source, "it has neither a checkpoint nor the whole log");
+    }
+    resetLog(describeLocalLog(), source);
+    copyEntries(source, source.lastIndex());
   }
 }

@@ -51,6 +51,8 @@ final class RepairScenario implements KillPoints.Scenario {
     CORRUPT_IN_MANY_PLACES,
     /** All segments are missing. */
     LOST,
+    /** The first segment is missing, and no replica has taken a checkpoint yet. */
+    FIRST_SEGMENT_LOST,
     /** Acknowledged entries may be missing from the tail. */
     TAIL,
     /** An uncommitted tail conflicts with the leader's log. */
@@ -247,16 +249,23 @@ final class RepairScenario implements KillPoints.Scenario {
     for (long index = 1; index <= ENTRIES; index++) {
       leader.append(List.of(entry(index, termOf(index), 0)));
     }
-    CheckpointStore checkpoints = CheckpointStore.open(leaderDisk, DIRECTORY);
-    for (long index : new long[] {40, 57}) {
-      checkpoints.write(checkpointAt(index));
-    }
+    writeCheckpoints(leaderDisk, 40, 57);
     if (kind == Kind.FAR_BEHIND) {
       leader
           .prefix()
           .drop(leader.prefix().firstIndexAbove(LogFixtures.endOffsetAt(leader, 35), 40));
       leader.prefix().deleteDropped(0, 0, 0);
       assertThat(leader.firstIndex()).isBetween(25L, 36L);
+    }
+  }
+
+  private void writeCheckpoints(SimulatedDisk on, long... indexes) throws IOException {
+    if (kind == Kind.FIRST_SEGMENT_LOST) {
+      return;
+    }
+    CheckpointStore checkpoints = CheckpointStore.open(on, DIRECTORY);
+    for (long index : indexes) {
+      checkpoints.write(checkpointAt(index));
     }
   }
 
@@ -289,10 +298,7 @@ final class RepairScenario implements KillPoints.Scenario {
         log.append(List.of(entry(last + 1, termOf(last) | 1 << 15, 0)));
       }
     }
-    CheckpointStore checkpoints = CheckpointStore.open(disk, DIRECTORY);
-    for (long index : new long[] {5, 12}) {
-      checkpoints.write(checkpointAt(index));
-    }
+    writeCheckpoints(disk, 5, 12);
     hardState = SmallHardState.open(disk, RAFT);
     hardState.saveVote(GROUP, 8, "b3:0:0");
     hardState.saveRecoveryPoints(Map.of(GROUP, point));
@@ -327,6 +333,10 @@ final class RepairScenario implements KillPoints.Scenario {
       case LOST -> {
         segments.forEach(disk::lose);
         hardState.saveHealth(GROUP, StoredHealth.STORED_NO_VOTE, "no segment is left");
+      }
+      case FIRST_SEGMENT_LOST -> {
+        disk.lose(segments.get(0));
+        hardState.saveHealth(GROUP, StoredHealth.STORED_NO_VOTE, "no checkpoint can be read");
       }
       case TAIL, OTHER_TAIL, FLIPPED_TERM, FAR_BEHIND ->
           hardState.saveHealth(GROUP, StoredHealth.STORED_SUSPECT, "power");
@@ -461,7 +471,7 @@ final class RepairScenario implements KillPoints.Scenario {
         .as("the vote of the current term survives")
         .isEqualTo(state.term() == 8 ? "b3:0:0" : "");
     List<Checkpoint> checkpoints = CheckpointStore.open(disk, DIRECTORY).checkpoints();
-    if (!fsyncsMayFail) {
+    if (!fsyncsMayFail && kind != Kind.FIRST_SEGMENT_LOST) {
       assertThat(checkpoints).isNotEmpty();
     }
     Checkpoint newest =
