@@ -197,7 +197,18 @@ public final class MetadataTransitions {
     if (command.hasResized()) {
       ReassignmentTransitions.setTargets(state, draft, command.getResized());
     }
+    if (command.getChanges().hasReplicas()) {
+      checkResized(requireNonNull(draft.topic(topic.id())), command.getChanges().getReplicas());
+    }
     return command.getId();
+  }
+
+  /** The plan misses partitions that were added or resized after the leader had made it. */
+  private static void checkResized(TopicEntry topic, int replicas) {
+    if (topic.replicaCounts().anyMatch(count -> count != replicas)) {
+      throw new RejectedException(
+          ErrorCode.NOT_READY, "topic %s has changed since the placement", topic.name());
+    }
   }
 
   private static TopicEntry grow(

@@ -7,11 +7,14 @@ import io.millrace.broker.cluster.message.MetadataCommand;
 import io.millrace.broker.cluster.metadata.MetadataCommands;
 import io.millrace.broker.cluster.metadata.state.MetadataResults;
 import io.millrace.broker.cluster.metadata.state.MetadataState;
+import io.millrace.broker.cluster.metadata.state.RaftGroupId;
 import io.millrace.common.ErrorCode;
 import io.millrace.protocol.message.CleanupPolicy;
 import io.millrace.protocol.message.TopicChanges;
 import io.millrace.protocol.message.TopicSettings;
 import java.util.List;
+import java.util.Map;
+import java.util.TreeMap;
 import java.util.UUID;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
@@ -66,6 +69,31 @@ class GrowthTransitionsTest {
     assertThat(addOne(3, 3)).isEqualTo(ErrorCode.NONE);
     apply(MetadataCommands.publishPartitions(ID, 2, 3));
     assertThat(state.topic(ID).liftedSeal()).isEqualTo(2);
+  }
+
+  @Test
+  void changeOfReplicasIsRetriedIfAnotherChangeHasOvertakenItsPlan() {
+    apply(Commands.register(2));
+    apply(Commands.register(3));
+
+    assertThat(setReplicas(3, 0)).as("planned before the growth").isEqualTo(ErrorCode.NOT_READY);
+    assertThat(state.topic(ID).replicaCounts()).containsExactly(1, 1);
+
+    assertThat(setReplicas(3, 0, 1)).isEqualTo(ErrorCode.NONE);
+    assertThat(setReplicas(1)).as("planned before the change to 3").isEqualTo(ErrorCode.NOT_READY);
+    assertThat(state.topic(ID).replicaCounts()).containsExactly(3, 3);
+  }
+
+  private ErrorCode setReplicas(int replicas, int... plannedPartitions) {
+    Map<RaftGroupId, List<Integer>> plan = new TreeMap<>();
+    for (int partition : plannedPartitions) {
+      plan.put(new RaftGroupId(ID, partition), List.of(1, 2, 3).subList(0, replicas));
+    }
+    var command =
+        Commands.alter("t", ID, TopicChanges.newBuilder().setReplicas(replicas).build())
+            .toBuilder();
+    command.getAlterTopicBuilder().setResized(MetadataCommands.resize(state, plan).getSetTargets());
+    return apply(command.build());
   }
 
   private ErrorCode compact(long checkedSeal) {
