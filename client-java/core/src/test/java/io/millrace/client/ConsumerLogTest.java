@@ -198,7 +198,8 @@ class ConsumerLogTest extends ConsumerFixture {
               }
             });
 
-    assertThat(awaitStallAmongGoodRecords(subscription, "one", Duration.ofSeconds(2)))
+    // A step of 2 s would count as silence, and close the connection to the coordinator each time.
+    assertThat(awaitStallAmongGoodRecords(subscription, "one", Duration.ofMillis(500)))
         .contains("offset 0 of one-0", "not yet");
   }
 
