@@ -73,11 +73,6 @@ final class LogState implements CompactedPrefix.Owner {
     this.compacted = new CompactedPrefix(disk, directory, identity, this);
   }
 
-  @Override
-  public long firstIndex() {
-    return view.firstIndex();
-  }
-
   LogSegment newSegment(SegmentName name) {
     return new LogSegment(files, directory, name);
   }

@@ -49,8 +49,6 @@ public final class CompactedPrefix {
 
   /** The log that continues this prefix. */
   public interface Owner {
-    long firstIndex();
-
     /** Fsyncs the log's directory, and fails the log if that is not possible. */
     void forceDirectorySync() throws IOException;
   }
@@ -167,7 +165,9 @@ public final class CompactedPrefix {
     checkUsable();
     if (file == current) {
       quarantine(problem);
-      corruption = new CorruptLogException(path, Math.max(1, owner.firstIndex() - 1), problem);
+      // Report entry 1, because the file replaces all entries before the segments. A later entry
+      // may still be in a segment that awaits deletion, and the repair would find nothing wrong.
+      corruption = new CorruptLogException(path, 1, problem);
       throw corruption;
     }
   }

@@ -155,6 +155,18 @@ class CompactorProperties {
     assertThat(model.disk.exists(CompactedLogModel.FILE)).isFalse();
   }
 
+  /** Segments that await deletion are part of the log again when the repair opens it. */
+  @Example
+  void corruptionIsReportedBeforeEverySegmentThatWasDropped() throws Exception {
+    var model = withBatches(1, 20);
+    model.compact(60, 0);
+    assertThat(model.log.firstIndex()).isGreaterThan(2);
+    model.disk.flip(CompactedLogModel.FILE, 70, 0);
+
+    assertThatThrownBy(() -> model.compact(61, 0))
+        .isInstanceOfSatisfying(CorruptLogException.class, e -> assertThat(e.firstIndex()).isOne());
+  }
+
   @Example
   void aSliceOutlivesItsFile() throws Exception {
     var model = withBatches(1, 20);
