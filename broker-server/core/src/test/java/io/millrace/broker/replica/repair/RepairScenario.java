@@ -251,12 +251,14 @@ final class RepairScenario implements KillPoints.Scenario {
     }
     writeCheckpoints(leaderDisk, 40, 57);
     if (kind == Kind.FAR_BEHIND) {
-      leader
-          .prefix()
-          .drop(leader.prefix().firstIndexAbove(LogFixtures.endOffsetAt(leader, 35), 40));
-      leader.prefix().deleteDropped(0, 0, 0);
-      assertThat(leader.firstIndex()).isBetween(25L, 36L);
+      deleteLeadersFirstSegments();
     }
+  }
+
+  void deleteLeadersFirstSegments() throws IOException {
+    leader.prefix().drop(leader.prefix().firstIndexAbove(LogFixtures.endOffsetAt(leader, 35), 40));
+    leader.prefix().deleteDropped(0, 0, 0);
+    assertThat(leader.firstIndex()).isBetween(25L, 36L);
   }
 
   private void writeCheckpoints(SimulatedDisk on, long... indexes) throws IOException {
