@@ -155,7 +155,12 @@ public final class PollingConsumer<K, V> extends AbstractGroupMember<K, V>
     lock.run(() -> onDecoded(batch, out.size() - sizeBefore, failure));
   }
 
-  /** Runs the serdes without the lock, and stops at the first failure. Returns that, or null. */
+  /**
+   * Deserializes records into {@code out} until one fails. The caller must not hold the lock,
+   * because serdes are application code.
+   *
+   * @return the failure, or null if all records were deserialized
+   */
   private @Nullable Failure decode(List<PendingRecord> records, List<ConsumerRecord<K, V>> out) {
     try {
       for (PendingRecord record : records) {

@@ -203,7 +203,11 @@ public final class MetadataTransitions {
     return command.getId();
   }
 
-  /** The plan misses partitions that were added or resized after the leader had made it. */
+  /**
+   * Rejects a change of the replication factor that leaves a partition with another factor. The
+   * leader places the replicas before it proposes the change, so its plan omits a partition that
+   * was added or resized in between. The client retries, and the leader makes a new plan.
+   */
   private static void checkResized(TopicEntry topic, int replicas) {
     if (topic.replicaCounts().anyMatch(count -> count != replicas)) {
       throw new RejectedException(
