@@ -43,8 +43,8 @@ public final class ClusterMetadata implements MetadataService {
   /** Interval at which deleted topics are removed from the leader directory. */
   private static final long SWEEP_MILLIS = 60_000;
 
-  /** Time to wait for a command with an unknown outcome to be applied. It covers an election. */
-  private static final long UNKNOWN_OUTCOME_WAIT_MILLIS = 5000;
+  /** Time to wait for a command to be applied although the leader may be lost. */
+  private static final long ELECTION_WAIT_MILLIS = 5000;
 
   private static final String NOT_APPLIED = "this broker has not applied the change yet";
 
@@ -162,7 +162,7 @@ public final class ClusterMetadata implements MetadataService {
     if (MetadataResults.code(result).outcome() != Outcome.UNKNOWN) {
       return CompletableFuture.completedFuture(result);
     }
-    long waitUntil = Math.min(deadline, scheduler.nowMillis() + UNKNOWN_OUTCOME_WAIT_MILLIS);
+    long waitUntil = Math.min(deadline, scheduler.nowMillis() + ELECTION_WAIT_MILLIS);
     return await(() -> state().topic(id) != null, waitUntil)
         .thenApply(created -> created ? MetadataResult.getDefaultInstance() : result);
   }
@@ -257,7 +257,7 @@ public final class ClusterMetadata implements MetadataService {
       return CompletableFuture.completedFuture(first);
     }
     var alter = command.getAlterTopicBuilder();
-    return await(() -> state().index() >= first.getIndex(), deadline)
+    return awaitChange(() -> state().index() >= first.getIndex(), deadline)
         .thenCompose(
             caughtUp -> {
               TopicEntry topic = state().topic(alter.getName());
@@ -280,7 +280,8 @@ public final class ClusterMetadata implements MetadataService {
 
   private CompletableFuture<MetadataResult> awaitPartitions(
       String name, int partitions, MetadataResult result, long deadline) {
-    return await(() -> !MetadataResults.isDone(result) || !hasFewer(name, partitions), deadline)
+    return awaitChange(
+            () -> !MetadataResults.isDone(result) || !hasFewer(name, partitions), deadline)
         .thenApply(met -> result);
   }
 
@@ -332,13 +333,30 @@ public final class ClusterMetadata implements MetadataService {
         .thenCompose(
             result -> {
               long index = MetadataResults.isDone(result) ? result.getIndex() : 0;
-              return await(() -> state().index() >= index, deadline).thenApply(met -> result);
+              return awaitChange(() -> state().index() >= index, deadline).thenApply(met -> result);
             });
   }
 
-  /** Completes with true once the local state has reached an index, or with false on timeout. */
+  /**
+   * Completes with true once the local state has reached an index. Completes with false on timeout,
+   * or earlier if this broker has lost contact with the metadata leader.
+   */
   public CompletableFuture<Boolean> awaitIndex(long index, long timeoutMillis) {
-    return await(() -> state().index() >= index, scheduler.nowMillis() + timeoutMillis);
+    return awaitChange(() -> state().index() >= index, scheduler.nowMillis() + timeoutMillis);
+  }
+
+  /**
+   * Like {@link #await}, but gives up if no metadata changes are arriving. A broker that its peers
+   * cannot connect to can still forward a command, but never receives the committed entry.
+   */
+  private CompletableFuture<Boolean> awaitChange(BooleanSupplier condition, long deadline) {
+    long end = Math.min(deadline, scheduler.nowMillis() + ELECTION_WAIT_MILLIS);
+    return await(condition, end)
+        .thenCompose(
+            met ->
+                met || end == deadline || !hasLeaderContact()
+                    ? CompletableFuture.completedFuture(met)
+                    : awaitChange(condition, deadline));
   }
 
   /**

@@ -108,12 +108,28 @@ class ClusterMetadataTest {
     cluster.node(2).lagging = true;
     CompletableFuture<CreateTopicResponse> future =
         cluster.node(2).metadata.createTopic(create("orders", 1, 3));
-    cluster.scheduler.advance(10_000);
+    cluster.scheduler.advance(9_000);
+    assertThat(future).isNotDone();
+    cluster.scheduler.advance(1_000);
     assertError(
         future.join().getContext().getError(),
         ErrorCode.IN_PROGRESS,
         "orders",
         "not applied the change");
+  }
+
+  @Test
+  void isolatedBrokerStopsWaitingForTheChangeThatItHasForwarded() {
+    FakeCluster cluster = FakeCluster.started(3);
+    cluster.node(2).lagging = true;
+    var future = cluster.node(2).metadata.createTopic(create("orders", 1, 3));
+    cluster.scheduler.advance(100);
+
+    cluster.seemDown.add(1);
+    cluster.scheduler.advance(5_000);
+
+    assertThat(future).isDone();
+    assertError(future.join().getContext().getError(), ErrorCode.IN_PROGRESS, "was created");
   }
 
   @Test
