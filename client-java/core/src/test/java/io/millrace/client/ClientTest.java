@@ -451,6 +451,19 @@ class ClientTest {
     }
   }
 
+  @Test
+  void adminCallLeavesItsOnlyBootstrapBrokerIfThatIsIsolated() {
+    cluster.script(
+        (broker, kind, request) ->
+            kind == ApiKind.CREATE_TOPIC && broker.id() == 1
+                ? Fault.reject(ErrorCode.NO_METADATA_LEADER)
+                : Fault.NONE);
+    try (MillraceClient client = MillraceClient.connect(cluster.bootstrap().get(0))) {
+      assertThat(get(client.admin().createTopic(TopicSpec.of("new", 1, 1))).name())
+          .isEqualTo("new");
+    }
+  }
+
   // Shutdown
 
   @Test

@@ -226,6 +226,13 @@ public final class MetadataCache {
     start(null, false);
   }
 
+  /** Starts a refresh if only the bootstrap addresses are known, which may be a single broker. */
+  void discoverBrokers() {
+    if (view.brokers().isEmpty()) {
+      start(null, false);
+    }
+  }
+
   /** Returns the result of a refresh that starts after this call. */
   public CompletableFuture<ClusterView> refresh() {
     CompletableFuture<ClusterView> waiter = new CompletableFuture<>();

@@ -116,6 +116,7 @@ public final class RequestDriver {
    */
   public <R extends Message, T> CompletableFuture<T> toAnyBroker(
       Api<R> api, Deadline deadline, Request request, Function<R, T> converter) {
+    metadata.discoverBrokers();
     return start(new AnyBrokerCall<>(api, deadline, request, converter));
   }
 
