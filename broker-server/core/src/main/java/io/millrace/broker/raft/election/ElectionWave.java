@@ -78,9 +78,9 @@ final class ElectionWave {
   private void warn(long elapsedMillis) {
     warnAfterMillis = 2 * elapsedMillis;
     LOG.warn(
-        "Elections keep failing: this broker knows no leader for {} of its Raft groups, {} s"
-            + " after {}. A majority of their brokers must be running and connected, with"
-            + " working disks; see cluster status",
+        "This broker knows no leader for {} of its Raft groups, {} s after {}. Either it cannot"
+            + " reach their leaders, or elections keep failing. A majority of their brokers must be"
+            + " running and connected, with working disks; see cluster status",
         leaderless,
         elapsedMillis / 1000,
         String.join(", ", causes));
