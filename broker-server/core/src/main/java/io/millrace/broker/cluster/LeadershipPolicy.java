@@ -41,6 +41,11 @@ import java.util.Set;
  * <p>So if every broker looks bad in the same way, the leaders are spread evenly. If each does in
  * its own way, the balancer leaves them where they are.
  *
+ * <p>An uplink has two symptoms. STANDING_QUEUES means that it is delaying acks now, and only then
+ * does a broker hand over. SATURATED_UPLINK is the memory of that, and decides who is in the
+ * minority. In the worst case, one of three brokers has recovered but is still remembered when a
+ * second one becomes slow. The second then keeps its share of the leaders until that memory ends.
+ *
  * @param self this broker
  * @param clusterSize the number of brokers, whether up or down
  * @param brokers the brokers that are up, including this one
