@@ -148,7 +148,8 @@ public record ProducerConfig(
 
     /**
      * Sets the time limit of a buffered record, and of each step of a transaction's commit, retries
-     * included; at most 12 hours. Default: 2 min. Property: {@code delivery.timeout.ms}.
+     * included; at most 12 hours. The records of a batch expire together, so a later one can have
+     * up to a tenth less time. Default: 2 min. Property: {@code delivery.timeout.ms}.
      */
     public Builder deliveryTimeout(Duration deliveryTimeout) {
       this.deliveryTimeout = deliveryTimeout;

@@ -39,8 +39,12 @@ final class PartitionQueue {
   /** Stands for the current time, so that the clock is read only when a batch is created. */
   static final long NOW = -1;
 
-  /** A batch closes at this age, so that its last record gets nearly the full delivery timeout. */
-  private static final long MAX_OPEN_MILLIS = 1_000;
+  /**
+   * An unsent batch takes records for this share of the delivery timeout, which counts from its
+   * first record. A much shorter time would limit the throughput: if batches closed after a second,
+   * five in flight could not keep up with any steady sender once an ack takes five seconds.
+   */
+  private static final int OPEN_PERCENT = 10;
 
   /** Keyless records move to another partition after at most this many batches. */
   private static final int MAX_STICKY_BATCHES = 16;
@@ -98,7 +102,9 @@ final class PartitionQueue {
     this.config = config;
     this.budget = budget;
     this.onActive = onActive;
-    this.openMillis = Math.max(MAX_OPEN_MILLIS, config.linger().toMillis());
+    this.openMillis =
+        Math.max(
+            config.deliveryTimeout().toMillis() * OPEN_PERCENT / 100, config.linger().toMillis());
   }
 
   /**

@@ -27,6 +27,8 @@ class PartitionQueueTest {
           new MemoryBudget(Long.MAX_VALUE, /* callbacks= */ null),
           registered::add);
 
+  private long nowMillis;
+
   private void append() {
     append(true);
   }
@@ -35,7 +37,7 @@ class PartitionQueueTest {
     return queue.append(
         ProducerRecord.of("t", new byte[10]),
         10,
-        0,
+        nowMillis,
         Ticks.now(),
         new CompletableFuture<>(),
         mayCreateBatch,
@@ -52,6 +54,18 @@ class PartitionQueueTest {
     }
     queue.pollDue(Ticks.now());
     assertThat(append(false)).isEqualTo(AppendResult.NEEDS_BATCH);
+  }
+
+  /** With one batch for each second, a backlog would never drain behind acks that take five. */
+  @Test
+  void waitingBatchTakesRecordsForATenthOfTheDeliveryTimeout() {
+    append();
+
+    nowMillis = 12_000;
+    assertThat(append(true)).isEqualTo(AppendResult.DONE);
+
+    nowMillis++;
+    assertThat(append(true)).isEqualTo(AppendResult.DONE_CLOSED_BATCH);
   }
 
   /** A second thread may append and flush before the thread that created the batch continues. */
