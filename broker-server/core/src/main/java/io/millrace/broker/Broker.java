@@ -4,6 +4,7 @@ import io.millrace.broker.cluster.MetadataService;
 import io.millrace.broker.cluster.controller.LeaderBalancePlanner;
 import io.millrace.broker.cluster.message.RegisterBroker;
 import io.millrace.broker.cluster.metadata.state.MetadataState;
+import io.millrace.broker.cluster.metadata.state.RaftGroupId;
 import io.millrace.broker.common.FatalErrorHandler;
 import io.millrace.broker.common.Platform;
 import io.millrace.broker.common.Status;
@@ -116,7 +117,7 @@ public final class Broker implements AutoCloseable {
   private Broker(BrokerContext context, Extensions extensions) throws IOException {
     this.extensions = extensions;
     this.context = context;
-    raft = new RaftLayer(context, this::address, this::brokersOf);
+    raft = new RaftLayer(context, this::address, this::brokersOf, this::isAssignmentCurrent);
     cluster = new ClusterLayer(context, raft, this::transferLeadership);
     partitions = new PartitionLayer(context, raft, cluster);
     api = new ApiLayer(context, raft, cluster, partitions);
@@ -125,6 +126,11 @@ public final class Broker implements AutoCloseable {
 
   private Collection<Integer> brokersOf(String raftGroup) {
     return raft.peers.holdersOf(raftGroup, partitions.local.idOf(raftGroup));
+  }
+
+  /** The metadata replica cannot wait for the registration, which it has to apply. */
+  private boolean isAssignmentCurrent(String raftGroup) {
+    return raftGroup.equals(RaftGroupId.METADATA_NAME) || cluster.registrar.isCaughtUp();
   }
 
   /** Listens first so that peers can connect, and registers last, when everything is running. */

@@ -36,6 +36,7 @@ import java.net.InetSocketAddress;
 import java.util.Collection;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Function;
+import java.util.function.Predicate;
 import java.util.function.Supplier;
 
 /** Wires replication: connections to peers, Raft hard state, replicas and the metadata log. */
@@ -61,7 +62,8 @@ final class RaftLayer {
   RaftLayer(
       BrokerContext context,
       Supplier<InetSocketAddress> advertised,
-      Function<String, Collection<Integer>> replicaLocator)
+      Function<String, Collection<Integer>> replicaLocator,
+      Predicate<String> isAssignmentCurrent)
       throws IOException {
     this.context = context;
     startMillis = context.scheduler.nowMillis();
@@ -117,6 +119,7 @@ final class RaftLayer {
                 RateThrottler.ofSystem(config.get(BrokerConfig.CATCHUP_BYTES_PER_SECOND)),
                 directory.unsyncedBytesMayBeLost()),
             replicaLocator,
+            isAssignmentCurrent,
             context.meters);
     metadataReplica =
         new MetadataReplica(directory, context.disk, replicas, metadataGroup, context.diskPool);

@@ -104,9 +104,12 @@ public final class ReplicaManager implements AutoCloseable {
   private final ControlLoop scrubLoop;
   private volatile boolean closed;
 
-  /** The {@code locator} returns the brokers assigned to a Raft group, which repairs copy from. */
+  /** Repairs find their sources with the two functions; see {@link RepairContext}. */
   public ReplicaManager(
-      RaftContext context, Function<String, Collection<Integer>> locator, MeterRegistry meters) {
+      RaftContext context,
+      Function<String, Collection<Integer>> locator,
+      Predicate<String> isAssignmentCurrent,
+      MeterRegistry meters) {
     this.context = context;
     this.hardState = context.hardState();
     fsyncs = Meters.timer(meters, "millrace.fsync.duration", "Time to fsync a log");
@@ -119,7 +122,8 @@ public final class ReplicaManager implements AutoCloseable {
             diskSpace,
             RateThrottler.ofSystem(settings.resyncBytesPerSecond()),
             context.rebooted(),
-            locator);
+            locator,
+            isAssignmentCurrent);
     transitions = context.executors().newScheduler("replicas", TRANSITION_THREADS);
     syncs = context.executors().newBackgroundScheduler("log-sync", SYNC_THREADS);
     repairs = context.executors().newBackgroundScheduler("repair", REPAIR_THREADS);

@@ -30,6 +30,10 @@ import org.slf4j.LoggerFactory;
  * selects the strategy: {@link RangeRepair} for corruption inside the log, otherwise {@link
  * Resync}.
  *
+ * <p>A resync waits until the broker's metadata is current. A broker restarts from an old
+ * checkpoint of it, in which a partition that now has three replicas may still have only this one.
+ * The replica would find no log to compare with, and vote without the entries that it has lost.
+ *
  * <p>Durability: the health becomes OK only after the log, checkpoint, term and recovery point are
  * durable. After a crash at any earlier point, the replica still cannot vote and a new job resumes
  * from the files.
@@ -130,6 +134,10 @@ public final class RepairJob {
       target.segments.finishInterrupted();
       if (target.state().health() == StoredHealth.STORED_CORRUPT) {
         return rangeRepair.attempt(peersLost);
+      }
+      if (!peersLost && !target.context.isAssignmentCurrent().test(spec.name())) {
+        target.report("waiting for the metadata, which names the other replicas");
+        return Outcome.WAIT;
       }
       resync.openLog();
     }

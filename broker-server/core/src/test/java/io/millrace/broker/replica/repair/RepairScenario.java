@@ -107,6 +107,9 @@ final class RepairScenario implements KillPoints.Scenario {
   private boolean fsyncsMayFail;
   private boolean replaced;
 
+  /** False stands for a broker that has restarted from old metadata. */
+  boolean isAssignmentCurrent = true;
+
   RepairScenario(Kind kind, long seed) {
     this.kind = kind;
     this.seed = seed;
@@ -413,7 +416,8 @@ final class RepairScenario implements KillPoints.Scenario {
             new DiskSpace(disk, DIRECTORY, DiskSpace.Limits.withLow(4)),
             RateThrottler.ofSystem(1L << 40),
             !disk.bootId().equals(bootAtSetUp),
-            group -> List.of());
+            group -> List.of(),
+            group -> isAssignmentCurrent);
     return new RepairJob(context, SPEC, new RecoveryPointListener(), peers);
   }
 

@@ -5,8 +5,21 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import org.junit.jupiter.api.Test;
 
-/** Tests a resync from a source that has no checkpoint. */
-class MissingCheckpointTest {
+/** Tests the situations in which a resync must not complete yet. */
+class ResyncWaitsTest {
+
+  @Test
+  void replicaWaitsUntilItKnowsTheCurrentReplicas() throws Exception {
+    var scenario = new RepairScenario(RepairScenario.Kind.TAIL, 1);
+    scenario.isAssignmentCurrent = false;
+    assertThatThrownBy(scenario::start).hasMessageContaining("waiting for the metadata");
+    scenario.died();
+
+    scenario.isAssignmentCurrent = true;
+    scenario.start();
+    scenario.check();
+    scenario.died();
+  }
 
   @Test
   void replicaWaitsAndKeepsItsLogIfTheSourceAlsoLacksTheFirstEntries() throws Exception {
