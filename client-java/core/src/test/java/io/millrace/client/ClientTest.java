@@ -70,6 +70,11 @@ class ClientTest {
     return MillraceClient.connect(ClientConfig.of(cluster.bootstrap()));
   }
 
+  /** Returns a client whose next admin call starts no metadata request in the background. */
+  private MillraceClient connectAndDiscover() {
+    return connect().awaitConnected(Duration.ofSeconds(30));
+  }
+
   private ClientConfig quick() {
     return ClientConfig.builder(cluster.bootstrap()).requestTimeout(Duration.ofMillis(500)).build();
   }
@@ -229,7 +234,7 @@ class ClientTest {
   /** Each read can go to another broker, which rejects it if it is behind the request's index. */
   @Test
   void adminReadRequiresMetadataAsNewAsThePreviousRead() {
-    try (MillraceClient client = connect()) {
+    try (MillraceClient client = connectAndDiscover()) {
       Admin admin = client.admin();
       cluster.metadataIndex(10);
       get(admin.describeTopic("t"));
@@ -421,7 +426,7 @@ class ClientTest {
 
   @Test
   void retriesReadButNotCreateAfterUnknownOutcome() {
-    try (MillraceClient client = connect()) {
+    try (MillraceClient client = connectAndDiscover()) {
       Admin admin = client.admin();
       int[] count = {0};
       cluster.script(
