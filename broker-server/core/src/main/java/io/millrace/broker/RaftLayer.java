@@ -26,6 +26,7 @@ import io.millrace.broker.replica.RaftContext;
 import io.millrace.broker.replica.lifecycle.FirstStart;
 import io.millrace.broker.replica.lifecycle.MetadataReplica;
 import io.millrace.broker.replica.lifecycle.ReplicaManager;
+import io.millrace.broker.replica.repair.ReplicaLocator;
 import io.millrace.broker.time.ClusterClock;
 import io.millrace.protocol.frame.NameResolver;
 import io.millrace.protocol.message.PeerHelloRequest;
@@ -33,10 +34,7 @@ import io.netty.channel.EventLoopGroup;
 import java.io.IOException;
 import java.net.InetAddress;
 import java.net.InetSocketAddress;
-import java.util.Collection;
 import java.util.concurrent.TimeUnit;
-import java.util.function.Function;
-import java.util.function.Predicate;
 import java.util.function.Supplier;
 
 /** Wires replication: connections to peers, Raft hard state, replicas and the metadata log. */
@@ -60,10 +58,7 @@ final class RaftLayer {
   private final long startMillis;
 
   RaftLayer(
-      BrokerContext context,
-      Supplier<InetSocketAddress> advertised,
-      Function<String, Collection<Integer>> replicaLocator,
-      Predicate<String> isAssignmentCurrent)
+      BrokerContext context, Supplier<InetSocketAddress> advertised, ReplicaLocator replicaLocator)
       throws IOException {
     this.context = context;
     startMillis = context.scheduler.nowMillis();
@@ -119,7 +114,6 @@ final class RaftLayer {
                 RateThrottler.ofSystem(config.get(BrokerConfig.CATCHUP_BYTES_PER_SECOND)),
                 directory.unsyncedBytesMayBeLost()),
             replicaLocator,
-            isAssignmentCurrent,
             context.meters);
     metadataReplica =
         new MetadataReplica(directory, context.disk, replicas, metadataGroup, context.diskPool);

@@ -43,7 +43,11 @@ public final class ClusterMetadata implements MetadataService {
   /** Interval at which deleted topics are removed from the leader directory. */
   private static final long SWEEP_MILLIS = 60_000;
 
-  /** Time to wait for a command to be applied although the leader may be lost. */
+  /**
+   * Time for the metadata group to elect a new leader. A wait for a change checks at this interval
+   * that the broker still hears from a leader. A create with an unknown outcome waits this long for
+   * its topic.
+   */
   private static final long ELECTION_WAIT_MILLIS = 5000;
 
   private static final String NOT_APPLIED = "this broker has not applied the change yet";

@@ -76,7 +76,6 @@ public final class ReplicaWiring {
     replica.retention = new ReplicaRetention(replica, truncator, stateMachine, context.disk());
     replica.applier = new ReplicaApplier(replica, stateMachine, factory, checkpointer);
     Checkpoint checkpoint = files.checkpoint();
-    files.configurations().load(files.log(), checkpoint);
     if (checkpoint != null) {
       replica.applier.restore(checkpoint);
     }

@@ -35,7 +35,8 @@ import org.slf4j.LoggerFactory;
  * happened, the replica is durably marked unhealthy and must be repaired first.
  *
  * @param rebooted whether the machine has rebooted since the broker last ran
- * @param hasPeers whether the group has other replicas, for one of which this one may have voted
+ * @param hasPeers whether the metadata shows other replicas, for one of which this one may have
+ *     voted. After a restart it can be stale, so the log's own configuration counts too.
  */
 record ReplicaLoader(
     Disk disk, HardStateStore hardState, ReplicaSpec spec, boolean rebooted, boolean hasPeers) {
@@ -73,11 +74,16 @@ record ReplicaLoader(
         hardState.saveAcksBeforeFsync(spec.groupId(), true);
       }
       Checkpoint checkpoint = selectCheckpoint(checkpoints, log);
-      if (hasPeers) {
-        checkTerms(log, checkpoints.newestIndex(), state.term());
+      var configurations = new ConfigurationHistory();
+      try {
+        configurations.load(log, checkpoint);
+        if (hasPeers || configurations.newestPeers().size() > 1) {
+          checkTerms(log, checkpoints.newestIndex(), state.term());
+        }
+      } catch (CorruptLogException e) {
+        throw corrupt(e); // Recovery trusted a closed segment by its footer.
       }
-      return new ReplicaFiles(
-          spec.displayName(), log, checkpoints, checkpoint, new ConfigurationHistory());
+      return new ReplicaFiles(spec.displayName(), log, checkpoints, checkpoint, configurations);
     } catch (IOException | ReplicaNotStartedException | RuntimeException e) {
       try (log) {
         throw e;
@@ -169,12 +175,7 @@ record ReplicaLoader(
 
   private void checkTerms(PartitionLog log, long checkpointIndex, long currentTerm)
       throws IOException, ReplicaNotStartedException {
-    OptionalLong impossible;
-    try {
-      impossible = TermCheck.firstImpossibleEntry(log, checkpointIndex, currentTerm);
-    } catch (CorruptLogException e) {
-      throw corrupt(e); // Recovery trusted a closed segment by its footer.
-    }
+    OptionalLong impossible = TermCheck.firstImpossibleEntry(log, checkpointIndex, currentTerm);
     if (impossible.isPresent()) {
       Probe.mark(Mark.IMPOSSIBLE_TERM);
       long index = impossible.getAsLong();

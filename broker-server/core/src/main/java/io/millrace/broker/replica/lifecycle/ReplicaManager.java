@@ -34,11 +34,11 @@ import io.millrace.broker.replica.lifecycle.ReplicaSlot.State;
 import io.millrace.broker.replica.repair.NetworkRepairPeers;
 import io.millrace.broker.replica.repair.RepairContext;
 import io.millrace.broker.replica.repair.RepairJob;
+import io.millrace.broker.replica.repair.ReplicaLocator;
 import io.millrace.broker.replica.repair.ReplicaSource;
 import io.millrace.broker.replica.repair.Scrubber;
 import io.millrace.protocol.message.PeerPingRequest.Symptom;
 import java.io.IOException;
-import java.util.Collection;
 import java.util.EnumSet;
 import java.util.List;
 import java.util.Map;
@@ -48,7 +48,6 @@ import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ScheduledExecutorService;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Consumer;
-import java.util.function.Function;
 import java.util.function.Predicate;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
@@ -104,12 +103,7 @@ public final class ReplicaManager implements AutoCloseable {
   private final ControlLoop scrubLoop;
   private volatile boolean closed;
 
-  /** Repairs find their sources with the two functions; see {@link RepairContext}. */
-  public ReplicaManager(
-      RaftContext context,
-      Function<String, Collection<Integer>> locator,
-      Predicate<String> isAssignmentCurrent,
-      MeterRegistry meters) {
+  public ReplicaManager(RaftContext context, ReplicaLocator locator, MeterRegistry meters) {
     this.context = context;
     this.hardState = context.hardState();
     fsyncs = Meters.timer(meters, "millrace.fsync.duration", "Time to fsync a log");
@@ -122,8 +116,7 @@ public final class ReplicaManager implements AutoCloseable {
             diskSpace,
             RateThrottler.ofSystem(settings.resyncBytesPerSecond()),
             context.rebooted(),
-            locator,
-            isAssignmentCurrent);
+            locator);
     transitions = context.executors().newScheduler("replicas", TRANSITION_THREADS);
     syncs = context.executors().newBackgroundScheduler("log-sync", SYNC_THREADS);
     repairs = context.executors().newBackgroundScheduler("repair", REPAIR_THREADS);
@@ -375,7 +368,7 @@ public final class ReplicaManager implements AutoCloseable {
     // The assignment counts too, because a group that began with one replica may have grown.
     boolean hasPeers =
         slot.spec.initialVoters().size() > 1
-            || repairContext.locator().apply(slot.spec.name()).size() > 1;
+            || repairContext.locator().brokersOf(slot.spec.name()).size() > 1;
     var loader =
         new ReplicaLoader(context.disk(), hardState, slot.spec, context.rebooted(), hasPeers);
     var listener =

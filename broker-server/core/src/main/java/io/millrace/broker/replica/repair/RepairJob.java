@@ -135,10 +135,12 @@ public final class RepairJob {
       if (target.state().health() == StoredHealth.STORED_CORRUPT) {
         return rangeRepair.attempt(peersLost);
       }
-      if (!peersLost && !target.context.isAssignmentCurrent().test(spec.name())) {
-        target.report("waiting for the metadata, which names the other replicas");
-        return Outcome.WAIT;
-      }
+    }
+    if (!peersLost && !target.context.locator().isCurrent(spec.name())) {
+      target.report("waiting for the metadata, which names the other replicas");
+      return Outcome.WAIT;
+    }
+    if (target.logIfOpen() == null) {
       resync.openLog();
     }
     return peersLost ? resync.acceptLocalLog() : resync.attempt();

@@ -194,7 +194,7 @@ final class RepairTarget {
 
   /** Returns a mutable set of the other brokers that are assigned a replica. */
   Set<Integer> otherBrokers() {
-    Set<Integer> brokers = new TreeSet<>(context.locator().apply(spec.name()));
+    Set<Integer> brokers = new TreeSet<>(context.locator().brokersOf(spec.name()));
     if (brokers.isEmpty()) {
       spec.initialVoters().forEach(peer -> brokers.add(peer.broker()));
     }

@@ -251,7 +251,10 @@ final class Resync {
     }
   }
 
-  /** Installs the source's checkpoint. If it has none, the log must start at index 1. */
+  /**
+   * Installs the source's checkpoint. If the source has none, the state machine will be rebuilt
+   * from index 1, so a local log that starts later is replaced by a copy of the source's.
+   */
   private void copyCheckpoint(PeerLog source) throws IOException, InterruptedException {
     PartitionLog log = target.log();
     Checkpoint checkpoint = target.fetchCheckpoint(source);
@@ -273,7 +276,6 @@ final class Resync {
     }
   }
 
-  /** Replaces a log that lacks its first entries, when no checkpoint can stand in for them. */
   private void copyWholeLog(PeerLog source) throws IOException, InterruptedException {
     if (!source.canRead(1, source.lastIndex() + 1)) {
       throw new SourceChangedException(source, "it has neither a checkpoint nor the whole log");

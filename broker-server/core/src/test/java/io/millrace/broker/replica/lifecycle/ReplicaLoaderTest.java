@@ -125,6 +125,27 @@ class ReplicaLoaderTest {
     hardState.close();
   }
 
+  /** After a restart, the broker's metadata can still show the group with one replica. */
+  @Test
+  void checksTheTermsOfAGroupThatHasGrownAccordingToItsLog() throws Exception {
+    createFiles(1);
+    try (PartitionLog log = open(false).log()) {
+      hardState.saveVote(GROUP, 2, "");
+      var grown =
+          GroupConfiguration.newBuilder()
+              .addPeers(SELF.toString())
+              .addPeers(new RaftMember(2, 0).toString());
+      log.append(
+          List.of(
+              new BatchEntry(1, 2, ControlBatch.encode(ControlType.CONF, grown.build())),
+              new BatchEntry(2, 131074, TestBatches.records(1, 10, 1, 1))));
+    }
+
+    assertThatThrownBy(() -> open(false))
+        .hasMessage("corrupt log: entry 2 cannot have term 131074");
+    hardState.close();
+  }
+
   @Test
   void repairsAnUnreadableEntryThatStartsATermInAClosedSegment() throws Exception {
     createFiles(1);

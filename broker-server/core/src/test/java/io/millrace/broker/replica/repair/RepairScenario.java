@@ -1,6 +1,7 @@
 package io.millrace.broker.replica.repair;
 
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatIOException;
 
 import com.google.protobuf.ByteString;
 import io.millrace.broker.io.DiskSpace;
@@ -381,6 +382,18 @@ final class RepairScenario implements KillPoints.Scenario {
     }
   }
 
+  /** Fails an fsync of the stopped replica under fsync=os. Only its index file records that. */
+  void failFsyncOfAcknowledgedEntries() throws IOException {
+    try (HardStateStore open = SmallHardState.open(disk, RAFT)) {
+      open.saveAcksBeforeFsync(GROUP, true);
+    }
+    try (PartitionLog log = openOn(disk, RecoveryHint.NONE)) {
+      long next = log.lastIndex() + 1;
+      disk.failSync(1);
+      assertThatIOException().isThrownBy(() -> log.append(List.of(entry(next, termOf(next), 0))));
+    }
+  }
+
   HardState storedState() throws IOException {
     try (HardStateStore open = SmallHardState.open(disk, RAFT)) {
       return open.state(GROUP);
@@ -416,8 +429,7 @@ final class RepairScenario implements KillPoints.Scenario {
             new DiskSpace(disk, DIRECTORY, DiskSpace.Limits.withLow(4)),
             RateThrottler.ofSystem(1L << 40),
             !disk.bootId().equals(bootAtSetUp),
-            group -> List.of(),
-            group -> isAssignmentCurrent);
+            new InitialVoters());
     return new RepairJob(context, SPEC, new RecoveryPointListener(), peers);
   }
 
@@ -436,6 +448,19 @@ final class RepairScenario implements KillPoints.Scenario {
       }
     }
     throw new AssertionError("not repaired: " + job.status().getStep());
+  }
+
+  /** Knows no assignment, so that the repair uses the initial voters. */
+  private final class InitialVoters implements ReplicaLocator {
+    @Override
+    public List<Integer> brokersOf(String raftGroup) {
+      return List.of();
+    }
+
+    @Override
+    public boolean isCurrent(String raftGroup) {
+      return isAssignmentCurrent;
+    }
   }
 
   /** Mirrors {@code ReplicaLogListener}. */

@@ -22,6 +22,18 @@ class ResyncWaitsTest {
   }
 
   @Test
+  void replicaAlsoWaitsIfARangeRepairFindsItsLogTruncated() throws Exception {
+    var scenario = new RepairScenario(RepairScenario.Kind.TAIL, 1);
+    scenario.failFsyncOfAcknowledgedEntries();
+    scenario.reportCorruption(1);
+    scenario.isAssignmentCurrent = false;
+
+    assertThatThrownBy(scenario::start).hasMessageContaining("waiting for the metadata");
+    scenario.died();
+    assertThat(scenario.storedState().reason()).contains("the log was truncated");
+  }
+
+  @Test
   void replicaWaitsAndKeepsItsLogIfTheSourceAlsoLacksTheFirstEntries() throws Exception {
     var scenario = new RepairScenario(RepairScenario.Kind.FIRST_SEGMENT_LOST, 1);
     scenario.deleteLeadersFirstSegments();

@@ -226,7 +226,10 @@ public final class MetadataCache {
     start(null, false);
   }
 
-  /** Starts a refresh if only the bootstrap addresses are known, which may be a single broker. */
+  /**
+   * Starts a refresh if no broker is known yet. Otherwise a client that only makes admin calls
+   * would know only its bootstrap addresses, and could not fail over from a broker that is cut off.
+   */
   void discoverBrokers() {
     if (view.brokers().isEmpty()) {
       start(null, false);
