@@ -288,6 +288,11 @@ public final class Broker implements AutoCloseable {
     return raft.metadataGroup.isFresh();
   }
 
+  /** Returns false after a start, until the broker has learned how long it was down. */
+  public boolean knowsClusterTime() {
+    return context.clock.isSynchronized();
+  }
+
   private CompletableFuture<Status> transferLeadership(LeaderBalancePlanner.Move move) {
     return partitions.transfers.move(move);
   }

@@ -61,7 +61,7 @@ final class FaultInjector {
 
   /**
    * Returns false once a wrong clock has met a restart without a working majority. The brokers then
-   * cannot tell the clock's step from downtime, and durations may end early.
+   * cannot tell the clock's step from downtime, and durations may end early or late.
    */
   boolean isTimeKnowable() {
     return timeKnowable;
@@ -374,6 +374,9 @@ final class FaultInjector {
 
   void setClocks(List<SimulatedBroker> brokers, RandomGenerator random) {
     hadWrongClock = true;
+    // A step just after a restart has the same effect as one just before it.
+    long knowing = run.brokers.stream().filter(SimulatedBroker::knowsClusterTime).count();
+    timeKnowable &= 2 * knowing > run.brokers.size();
     long limit = (random.nextBoolean() ? Duration.ofMinutes(2) : Duration.ofDays(60)).toSeconds();
     long seconds = random.nextLong(-limit, limit);
     tell("sets the clock of %s off by %+,d s", brokers, seconds);

@@ -157,6 +157,10 @@ final class SimulatedBroker {
     return isAlive() && broker != null && !process.isPaused();
   }
 
+  boolean knowsClusterTime() {
+    return isAlive() && broker != null && broker.knowsClusterTime();
+  }
+
   @Override
   public String toString() {
     return "broker " + id();
