@@ -25,7 +25,11 @@ class StaleRetentionIT {
 
   @Test
   void retentionWaitsUntilTheMetadataHasCaughtUp() throws IOException {
-    var builder = ClusterFixture.builder().setting("retention.check.interval.millis", CHECK_MILLIS);
+    var builder =
+        ClusterFixture.builder()
+            .setting("retention.check.interval.millis", CHECK_MILLIS)
+            // A periodic checkpoint, which has a random phase, would replace the old one.
+            .setting("checkpoint.interval.millis", 3_600_000);
     try (ClusterFixture cluster = builder.start()) {
       int holder = createTopicAndCheckpoint(cluster);
       try (MillraceClient client = cluster.connect()) {
