@@ -282,7 +282,6 @@ public final class MetadataRaftGroup implements ReplicaStateMachine {
   }
 
   private MetadataResult applyCommand(long index, MetadataCommand command) {
-    MetadataFormat.requireCurrent(command);
     MetadataState before = state;
     MetadataState.Step step =
         reportingUnknownField(() -> MetadataTransitions.apply(applied, index, command));
@@ -389,7 +388,6 @@ public final class MetadataRaftGroup implements ReplicaStateMachine {
   @Override
   public void restore(ByteString image, long index, long term) {
     MetadataImage parsed = MetadataImages.parse(image);
-    MetadataFormat.requireCurrent(parsed);
     MetadataState restored = reportingUnknownField(() -> initial.restore(parsed));
     long last = restored.index() - restored.skipped();
     if (last > index) {

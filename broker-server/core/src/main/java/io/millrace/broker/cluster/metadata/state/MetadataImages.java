@@ -167,7 +167,9 @@ public final class MetadataImages {
     return TopicEntry.of(
         image.getName(),
         Uuids.of(image.getId()),
-        image.getOverrides(),
+        image.hasOldSettings()
+            ? OldTopicSettings.toOverrides(image.getOldSettings())
+            : image.getOverrides(),
         partitions,
         image.getCreatedIndex(),
         image.getPreviousCountsList(),

@@ -22,6 +22,7 @@ import io.millrace.broker.cluster.metadata.state.DeletedTopic;
 import io.millrace.broker.cluster.metadata.state.MetadataResults;
 import io.millrace.broker.cluster.metadata.state.MetadataState;
 import io.millrace.broker.cluster.metadata.state.MetadataState.Draft;
+import io.millrace.broker.cluster.metadata.state.OldTopicSettings;
 import io.millrace.broker.cluster.metadata.state.PartitionEntry;
 import io.millrace.broker.cluster.metadata.state.ReplicaEntry;
 import io.millrace.broker.cluster.metadata.state.ReplicaId;
@@ -31,6 +32,7 @@ import io.millrace.broker.cluster.metadata.state.UsedPartitions;
 import io.millrace.broker.common.RejectedException;
 import io.millrace.broker.common.Uuids;
 import io.millrace.common.ErrorCode;
+import io.millrace.protocol.message.TopicChanges;
 import io.millrace.protocol.message.TopicSettings;
 import java.util.ArrayList;
 import java.util.List;
@@ -129,7 +131,10 @@ public final class MetadataTransitions {
     if (state.topic(id) != null || state.deleted(id) != null) {
       throw new RejectedException("topic id %s was used before; choose a new one", id);
     }
-    TopicSettings settings = command.getSettings();
+    TopicSettings settings =
+        command.hasOldSettings()
+            ? OldTopicSettings.toOverrides(command.getOldSettings())
+            : command.getSettings();
     List<PartitionEntry> partitions =
         command.getAssignmentsList().stream()
             .map(assignment -> newPartition(state, assignment, settings.getReplicas()))
@@ -180,25 +185,29 @@ public final class MetadataTransitions {
     if (topic == null || !Uuids.toBytes(topic.id()).equals(command.getId())) {
       throw RejectedException.unknownTopic(command.getName());
     }
+    TopicChanges changes =
+        command.hasOldChanges()
+            ? OldTopicSettings.toChanges(topic, command.getOldChanges())
+            : command.getChanges();
     boolean checked =
         command.getCheckedSeal() == topic.nextSeal() && topic.pendingPartitions() == 0;
-    if (!checked && topic.needsKeyCheck(command.getChanges())) {
+    if (!checked && topic.needsKeyCheck(changes)) {
       throw new RejectedException(
           ErrorCode.INVALID_SETTING,
           "topic %s is being written to or is still growing, so compaction could keep old values of"
               + " moved keys; stop its producers and retry",
           topic.name());
     }
-    if (command.getChanges().hasPartitions()) {
-      topic = grow(state, topic, command.getChanges().getPartitions(), command);
+    if (changes.hasPartitions()) {
+      topic = grow(state, topic, changes.getPartitions(), command);
     }
-    TopicSettings settings = TopicSettingsRules.changed(topic.overrides(), command.getChanges());
+    TopicSettings settings = TopicSettingsRules.changed(topic.overrides(), changes);
     draft.putTopic(topic.with(settings));
     if (command.hasResized()) {
       ReassignmentTransitions.setTargets(state, draft, command.getResized());
     }
-    if (command.getChanges().hasReplicas()) {
-      checkResized(requireNonNull(draft.topic(topic.id())), command.getChanges().getReplicas());
+    if (changes.hasReplicas()) {
+      checkResized(requireNonNull(draft.topic(topic.id())), changes.getReplicas());
     }
     return command.getId();
   }

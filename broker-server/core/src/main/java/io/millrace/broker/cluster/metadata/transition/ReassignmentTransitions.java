@@ -168,12 +168,14 @@ final class ReassignmentTransitions {
 
   /**
    * Returns whether a report ends the reassignment. It compares the voters too, because a partition
-   * that only gains replicas has none leaving.
+   * that only gains replicas has none leaving. A report without voters comes from an old log, in
+   * which every reassignment removed a replica.
    */
   private static boolean isAtTarget(PartitionEntry raftGroup, ReplicasLeft report) {
     List<ReplicaName> target =
         raftGroup.voters().stream().map(ReplicaEntry::member).map(MetadataImages::nameOf).toList();
-    return raftGroup.leaving().isEmpty() && report.getVotersList().containsAll(target);
+    return raftGroup.leaving().isEmpty()
+        && (report.getVotersCount() == 0 || report.getVotersList().containsAll(target));
   }
 
   /** Starts an unsafe recovery from a single replica, or clears the warning about one. */

@@ -60,6 +60,18 @@ class GrowthTransitionsTest {
   }
 
   @Test
+  void oldCommandThatWouldHaveCompactedAGrownTopicStaysRejected() {
+    apply(MetadataCommands.publishPartitions(ID, 2, 0));
+    var command = Commands.alter("t", ID, TopicChanges.getDefaultInstance()).toBuilder();
+    var changes = command.getAlterTopicBuilder().clearChanges().getOldChangesBuilder();
+
+    changes.setRetentionMillis(5000);
+    assertThat(apply(command.build())).isEqualTo(ErrorCode.NONE);
+    changes.setCleanupPolicy(CleanupPolicy.CLEANUP_COMPACT_DELETE);
+    assertThat(apply(command.build())).isEqualTo(ErrorCode.INVALID_SETTING);
+  }
+
+  @Test
   void eitherASealIsLiftedOrItsGrowthBegins() {
     apply(MetadataCommands.publishPartitions(ID, 2, 1));
     compact(2);

@@ -158,6 +158,14 @@ class ReassignmentTransitionsTest {
   }
 
   @Test
+  void aReportFromAnOldLogEndsAMoveWithoutNamingTheVoters() {
+    commit(target(1, 2, 4));
+    commit(MetadataCommands.claimChanges(1, Map.of(KEY, 5L)));
+    commit(MetadataCommands.replicasLeft(1, KEY, 5, orders().leaving(), List.of()));
+    assertThat(orders().isChanging()).isFalse();
+  }
+
+  @Test
   void aMoveThatWasPlannedBeforeAResizeCannotUndoIt() {
     MetadataCommand planned = target(1, 2, 4);
     commit(resize(2));
