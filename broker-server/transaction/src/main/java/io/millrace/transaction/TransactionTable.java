@@ -413,6 +413,7 @@ final class TransactionTable {
   synchronized void restore(TableImage image) {
     aborted.restore(image.getAbortedList());
     image.getAbortedBytesMap().forEach(this::addAbortedBytes);
+    chargeAborted(Quota.ANONYMOUS); // An old checkpoint names no owners, so the topic pays.
     for (TableImage.Open stored : image.getOpenList()) {
       Open open = new Open(stored.getBegin());
       open.offsets.restore(stored.getOffsetsList());

@@ -216,6 +216,13 @@ class TransactionTableTest {
     assertThat(table.toImage().getSerializedSize()).isZero();
   }
 
+  @Test
+  void topicPaysForACheckpointWithoutOwners() {
+    restore(TableImage.newBuilder().addAborted(100).addAborted(1).build());
+
+    assertThat(quota.used("topic orders")).isEqualTo(16);
+  }
+
   private void abortOneRecord(long number, String owner, long offset) {
     begin(number, PRODUCER, owner);
     table.applyBatch(PRODUCER, 0, offset, offset + 1);
