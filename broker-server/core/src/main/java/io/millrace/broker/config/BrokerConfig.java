@@ -17,7 +17,6 @@ import java.util.List;
 import java.util.Map;
 import java.util.Objects;
 import java.util.Properties;
-import java.util.Set;
 import java.util.SortedMap;
 import java.util.StringJoiner;
 import java.util.TreeSet;
@@ -25,8 +24,6 @@ import java.util.function.Function;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 import org.jspecify.annotations.Nullable;
-import org.slf4j.Logger;
-import org.slf4j.LoggerFactory;
 
 /** The validated settings of one broker. Modules declare their own keys. Immutable. */
 public final class BrokerConfig {
@@ -50,19 +47,6 @@ public final class BrokerConfig {
   /** The prefixes of the modules' keys. They only serve to name a module that is missing. */
   private static final List<String> MODULES =
       List.of("auth", "http", "journal", "kafka", "queue", "transaction");
-
-  /** Former settings. They are accepted, so that an existing file does not stop an upgrade. */
-  private static final Set<String> REMOVED_KEYS =
-      Set.of(
-          "checkpoint.bytes",
-          "connection.out.bytes",
-          "connection.requests",
-          "fetch.response.bytes",
-          "network.client.threads",
-          "network.out.bytes",
-          "stall.timeout.millis");
-
-  private static final Logger LOG = LoggerFactory.getLogger(BrokerConfig.class);
 
   public static final ConfigKey<Integer> BROKER_ID =
       define(
@@ -363,9 +347,7 @@ public final class BrokerConfig {
     CORE_KEYS.forEach(key -> keys.put(key.name(), key));
     moduleKeys.forEach(key -> keys.put(key.name(), key));
     for (String name : new TreeSet<>(properties.stringPropertyNames())) {
-      if (REMOVED_KEYS.contains(name)) {
-        LOG.warn("Ignoring {}, which is no longer a setting. Remove it", name);
-      } else if (!keys.containsKey(name)) {
+      if (!keys.containsKey(name)) {
         checkUnknown(name, properties.getProperty(name), moduleKeys);
       }
       if (!properties.getProperty(name).isBlank()) {

@@ -150,12 +150,6 @@ class BrokerConfigTest {
   }
 
   @Test
-  void ignoresASettingThatHasBecomeAConstant() {
-    assertThat(NetworkConfig.from(with("stall.timeout.millis", "100")).stallMillis())
-        .isEqualTo(30_000);
-  }
-
-  @Test
   void suggestsKeyForTypo() {
     assertThatThrownBy(() -> with("max.conections", "10"))
         .isInstanceOf(ConfigException.class)
