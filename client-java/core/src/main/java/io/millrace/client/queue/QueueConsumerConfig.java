@@ -63,12 +63,19 @@ public record QueueConsumerConfig(
    * handler.batch.wait.ms}, {@code wait.for.queue}, {@code prefetch.records}, {@code
    * prefetch.bytes}, and {@code handler.timeout.ms} or Kafka's {@code max.poll.interval.ms}.
    * Unknown keys are logged once.
+   *
+   * @throws IllegalArgumentException if a value is invalid, or if another key is meant to say how
+   *     long a handler may run, such as Kafka's {@code share.record.lock.duration.ms}
    */
   public static Builder builder(Properties properties) {
     ConfigProperties source = new ConfigProperties(properties);
     Builder builder = builder(source.required("queue"));
+    String remedy = "set handler.timeout.ms to the time that a handler may run";
     source
         .checkReadKeys()
+        .reject("max.lease.extension.ms", remedy)
+        .reject("share.record.lock.duration.ms", remedy)
+        .reject("group.share.record.lock.duration.ms", remedy)
         .integer("workers", builder::workers)
         .integer("handler.batch.size", builder::batchSize)
         .millis("handler.batch.wait.ms", builder::batchWait)

@@ -39,7 +39,8 @@ final class PropertyKeys {
       prefetch.records prefetch.bytes max.poll.records
       fetch.min.bytes fetch.max.bytes fetch.max.wait.ms max.decompressed.bytes
       queue max.poll.interval.ms enable.auto.commit isolation.level
-      partition.assignment.strategy
+      partition.assignment.strategy max.lease.extension.ms
+      share.record.lock.duration.ms group.share.record.lock.duration.ms
       failure.backoff.ms failure.backoff.max.ms wait.for.queue
       handler.batch.size handler.batch.wait.ms
       """;
