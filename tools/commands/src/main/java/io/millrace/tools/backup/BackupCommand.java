@@ -142,7 +142,7 @@ public final class BackupCommand extends ClientCommand {
         failures.add(
             file
                 + " could not be copied again, so older snapshots lack its records; put an"
-                + " intact copy beside it, or delete it to accept that");
+                + " intact copy beside it, or move it elsewhere to accept that");
       }
     }
     output().fields(fields);

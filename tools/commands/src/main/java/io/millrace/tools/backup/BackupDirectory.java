@@ -43,6 +43,8 @@ import java.util.zip.CRC32C;
 final class BackupDirectory {
 
   private static final Pattern SNAPSHOT = Pattern.compile("(\\d{6,9})-\\p{XDigit}{8}\\.snapshot");
+  private static final Pattern SNAPSHOT_OF_FORMAT_1 =
+      Pattern.compile("\\d{6,9}-\\p{XDigit}{8}\\.json");
   private static final Pattern TOPIC_ID = Pattern.compile("[\\p{XDigit}-]{36}");
   private static final int FORMAT = 2;
   private static final int ZSTD_LEVEL = 1;
@@ -118,12 +120,18 @@ final class BackupDirectory {
         Path twin = snapshots.put(Integer.valueOf(matcher.group(1)), file);
         if (twin != null) {
           throw new CommandException(
-              "%s and %s have the same number; delete the one with the earlier time", twin, file);
+              "%s and %s have the same number; move the one with the earlier time elsewhere",
+              twin, file);
         }
+      } else if (SNAPSHOT_OF_FORMAT_1.matcher(name).matches()) {
+        throw new CommandException(
+            "%s is a backup of format 1, but this version uses format %d; restore it with the build"
+                + " that wrote it, upgrade that cluster, and back it up to a new directory",
+            root, FORMAT);
       } else if (!name.startsWith(".") && !isTemporary(file)) {
         // It may be the half-copied newest snapshot. Ignoring it would restore an older one.
         throw new CommandException(
-            "%s is not a snapshot; copy the backup again, or delete that file", file);
+            "%s is not a snapshot; copy the backup again, or move that file elsewhere", file);
       }
     }
     return snapshots;
