@@ -20,8 +20,8 @@
       MinorityIT, NetworkFaultsIT, PowerLossIT, QueueBrokerIT, QueueConsumerIT, ResyncIT,
       RetentionIT, TransactionIT, BackupIT
     </it.guarantees>
-    <!-- Adds a short test for security and one for the documentation. -->
-    <it.default>${it.guarantees}, LoginIT, DocumentationIT</it.default>
+    <!-- Adds a short test each for security, the documentation and the data of the last release. -->
+    <it.default>${it.guarantees}, LoginIT, DocumentationIT, ReleasedDataIT</it.default>
   </properties>
 
   <dependencies>
@@ -54,6 +54,18 @@
     <dependency>
       <groupId>io.millrace</groupId>
       <artifactId>millrace-jdbc</artifactId>
+      <scope>test</scope>
+      <exclusions>
+        <exclusion>
+          <groupId>*</groupId>
+          <artifactId>*</artifactId>
+        </exclusion>
+      </exclusions>
+    </dependency>
+    <!-- Only has the starter built first, so that its API can be listed. -->
+    <dependency>
+      <groupId>io.millrace</groupId>
+      <artifactId>millrace-spring-boot-starter</artifactId>
       <scope>test</scope>
       <exclusions>
         <exclusion>

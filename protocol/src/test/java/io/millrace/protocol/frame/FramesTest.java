@@ -21,6 +21,7 @@ import io.netty.channel.embedded.EmbeddedChannel;
 import java.io.IOException;
 import java.io.InputStream;
 import java.nio.charset.StandardCharsets;
+import java.security.MessageDigest;
 import java.util.Arrays;
 import java.util.List;
 import java.util.stream.Stream;
@@ -34,6 +35,12 @@ class FramesTest {
   private static final ByteBufAllocator ALLOC = UnpooledByteBufAllocator.DEFAULT;
   private static final Message HEADER = DeleteTopicRequest.newBuilder().setName("orders").build();
 
+  /** The length and the checksum of the file of golden frames in the last release. */
+  private static final int RELEASED_BYTES = 51_413;
+
+  private static final String RELEASED_SHA_256 =
+      "7ba8b0e489e3d926a34e1ddb45aee3ef9cd8a37574054a7838b997dd748e6a8c";
+
   record Golden(String title, String text, String hex) {
     @Override
     public String toString() {
@@ -41,15 +48,25 @@ class FramesTest {
     }
   }
 
-  static Stream<Golden> golden() throws IOException {
+  private static byte[] goldenFile() throws IOException {
     try (InputStream in = FramesTest.class.getResourceAsStream("/golden/frames-v1.txt")) {
-      String all = new String(in.readAllBytes(), StandardCharsets.UTF_8);
-      return Arrays.stream(all.split("\n\n"))
-          .map(entry -> entry.strip().split("\n"))
-          .map(lines -> new Golden(lines[0], lines[1], lines[2]))
-          .toList()
-          .stream();
+      return in.readAllBytes();
     }
+  }
+
+  static Stream<Golden> golden() throws IOException {
+    return Arrays.stream(new String(goldenFile(), StandardCharsets.UTF_8).split("\n\n"))
+        .map(entry -> entry.strip().split("\n"))
+        .map(lines -> new Golden(lines[0], lines[1], lines[2]));
+  }
+
+  @Test
+  void releasedFramesAreUnchanged() throws Exception {
+    byte[] released = Arrays.copyOf(goldenFile(), RELEASED_BYTES);
+
+    assertThat(ByteBufUtil.hexDump(MessageDigest.getInstance("SHA-256").digest(released)))
+        .as("released brokers and clients send these frames; undo the edit, and append new frames")
+        .isEqualTo(RELEASED_SHA_256);
   }
 
   @Test
@@ -58,7 +75,7 @@ class FramesTest {
         Arrays.stream(ApiKind.values())
             .flatMap(k -> Stream.of(k + " request", k + " response"))
             .toList();
-    assertThat(golden().map(Golden::title)).isEqualTo(expected);
+    assertThat(golden().map(Golden::title)).containsAll(expected);
   }
 
   /** A field that changes its number or type fails here; a new field does not. */

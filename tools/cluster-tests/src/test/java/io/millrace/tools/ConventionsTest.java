@@ -1,10 +1,9 @@
 package io.millrace.tools;
 
+import static io.millrace.tools.CommandTree.COMMANDS;
 import static org.assertj.core.api.Assertions.assertThat;
 
-import io.millrace.tools.cli.CommandContext;
 import io.millrace.tools.cli.DryRun;
-import io.millrace.tools.cli.Terminal;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -15,15 +14,12 @@ import java.util.Set;
 import java.util.function.Predicate;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
-import picocli.CommandLine;
 import picocli.CommandLine.Model.ArgSpec;
 import picocli.CommandLine.Model.CommandSpec;
 import picocli.CommandLine.Model.OptionSpec;
 
 /** Holds every command to the conventions in docs/reference/command-line.md. */
 class ConventionsTest {
-  private static final List<CommandSpec> COMMANDS = withDescendants(root()).toList();
-
   /** The commands that can destroy or skip data. */
   private static final String DESTRUCTIVE =
       """
@@ -51,21 +47,7 @@ class ConventionsTest {
   }
 
   private static Stream<String> commands(Predicate<CommandSpec> filter) {
-    return COMMANDS.stream()
-        .filter(filter)
-        .map(command -> command.qualifiedName().replace("bin/millrace ", ""));
-  }
-
-  private static CommandLine root(String... args) {
-    return MillraceCommand.commandLine(new CommandContext(Terminal.system()), args);
-  }
-
-  private static Stream<CommandSpec> withDescendants(CommandLine command) {
-    return Stream.concat(
-        Stream.of(command.getCommandSpec()),
-        command.getSubcommands().values().stream()
-            .distinct()
-            .flatMap(ConventionsTest::withDescendants));
+    return COMMANDS.stream().filter(filter).map(CommandTree::nameOf);
   }
 
   /** Checks a rule for the visible options that a filter selects. There must be some. */
@@ -114,7 +96,7 @@ class ConventionsTest {
   void theCommandIsFoundBehindEveryGlobalOption() throws IOException {
     String launcher = Files.readString(Path.of("../../bin/millrace"));
     List<String> withValue = new ArrayList<>();
-    for (OptionSpec option : root().getCommandSpec().options()) {
+    for (OptionSpec option : CommandTree.ROOT.options()) {
       String name = option.longestName();
       String typed = name + (isFlag(option) ? "" : " value") + " broker start";
       assertThat(MillraceCommand.commandWords(typed.split(" ")))

@@ -3,6 +3,7 @@ package io.millrace.tools;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import com.google.gson.JsonObject;
+import io.millrace.cluster.upgrade.JsonFields;
 import io.millrace.tools.cli.ExitCodes;
 import java.io.IOException;
 import java.nio.file.Files;
@@ -29,6 +30,7 @@ class QuickstartIT {
     assertThat(second.get("topic").getAsString()).isEqualTo("quickstart-2");
     assertThat(second.get("read").getAsLong()).isEqualTo(5_000);
     assertThat(second.get("verdict").getAsString()).startsWith("ok");
+    JsonFields.checkReleased("quickstart", second.toString());
     cluster.awaitHealthy();
 
     cluster.succeed("cluster", "down");

@@ -21,7 +21,7 @@ import org.junit.jupiter.api.extension.ExtensionContext;
  * Broker processes for one test class, controlled through the CLI. Register it as a static
  * extension. The brokers' logs are printed when a command fails.
  */
-final class RunningCluster implements BeforeAllCallback, AfterAllCallback {
+public final class RunningCluster implements BeforeAllCallback, AfterAllCallback {
   static final int BROKERS = 3;
   private static final int LOG_LINES = 40;
 
@@ -32,7 +32,7 @@ final class RunningCluster implements BeforeAllCallback, AfterAllCallback {
   private int basePort;
 
   /** Use one broker unless the test needs replication; it starts much faster. */
-  RunningCluster(int brokers, String... options) {
+  public RunningCluster(int brokers, String... options) {
     this.options = List.of(options);
     this.brokers = brokers;
   }
@@ -59,15 +59,15 @@ final class RunningCluster implements BeforeAllCallback, AfterAllCallback {
     succeed(Stream.concat(up, options.stream()).toArray(String[]::new));
   }
 
-  Path home() {
+  public Path home() {
     return home;
   }
 
-  int basePort() {
+  public int basePort() {
     return basePort;
   }
 
-  TestTerminal terminal() {
+  public TestTerminal terminal() {
     return terminal;
   }
 
@@ -76,11 +76,11 @@ final class RunningCluster implements BeforeAllCallback, AfterAllCallback {
   }
 
   /** Runs a command that must succeed. */
-  TestTerminal.Finished succeed(String... args) {
+  public TestTerminal.Finished succeed(String... args) {
     return succeeded(terminal.run(args), args);
   }
 
-  TestTerminal.Finished succeedWith(String input, String... args) {
+  public TestTerminal.Finished succeedWith(String input, String... args) {
     return succeeded(terminal.runWith(input, args), args);
   }
 
@@ -115,7 +115,7 @@ final class RunningCluster implements BeforeAllCallback, AfterAllCallback {
   }
 
   /** Waits until cluster status succeeds. */
-  void awaitHealthy() {
+  public void awaitHealthy() {
     await()
         .untilAsserted(
             () -> {

@@ -48,7 +48,6 @@ class ConfigReferenceTest {
             The broker reads a UTF-8 properties file, given with `--config`. It does not start if a key is
             unknown or a value is invalid. Sizes are bytes, or integers with KiB, MiB or GiB. The effective
             values are logged at startup. In a value, `${NAME}` stands for an environment variable.
-            A setting that an earlier version had is ignored, with a warning in the log.
 
             ## The settings that matter
 

@@ -2,6 +2,7 @@ package io.millrace.tools.fault.torture;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import io.millrace.cluster.upgrade.JsonFields;
 import io.millrace.inspect.ProcessState;
 import io.millrace.tools.FreePorts;
 import io.millrace.tools.TestTerminal;
@@ -40,6 +41,7 @@ class TortureCommandIT {
             .run(
                 "torture",
                 "--seed=1",
+                "--output=json",
                 "--duration=60s",
                 "--faults=kill,pause,wipe,full_disk",
                 "--base-port=" + FreePorts.find(3),
@@ -47,6 +49,7 @@ class TortureCommandIT {
 
     assertThat(run.exitCode()).as(run.out() + run.err()).isZero();
     assertThat(run.err()).contains("skipping", "FULL_DISK", "no more faults");
+    JsonFields.checkReleased("torture", run.out());
     assertThat(report).content().contains(">ok: ").containsPattern(">(kill|pause|wipe) [123]<");
     try (Stream<Path> files = Files.list(home)) {
       var cluster =
