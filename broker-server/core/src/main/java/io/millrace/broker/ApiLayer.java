@@ -47,7 +47,7 @@ final class ApiLayer {
 
   final StatusReport status;
   final NettyServer server;
-  final DecompressionQueue decompression;
+  private final DecompressionQueue decompression;
   final MetadataApis metadataApis;
   final GroupApis groupApis;
   final GroupAdministration groupAdministration;

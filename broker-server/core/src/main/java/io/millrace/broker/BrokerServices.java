@@ -2,7 +2,6 @@ package io.millrace.broker;
 
 import io.micrometer.core.instrument.MeterRegistry;
 import io.millrace.broker.admin.GroupAdministration;
-import io.millrace.broker.api.DecompressionQueue;
 import io.millrace.broker.api.GroupApis;
 import io.millrace.broker.api.MetadataApis;
 import io.millrace.broker.api.Routes;
@@ -193,8 +192,9 @@ public final class BrokerServices {
     return broker.api.server;
   }
 
-  public DecompressionQueue appends() {
-    return broker.api.decompression;
+  /** Returns the threads that validate batches which are too slow for an event loop. */
+  public Executor decompressionPool() {
+    return broker.context.decompressionPool;
   }
 
   public MetadataApis metadataApis() {

@@ -45,6 +45,8 @@ import org.jspecify.annotations.Nullable;
 /** Wires the Kafka handlers and serves them on {@code kafka.listen}. */
 public final class KafkaListener implements Extension {
 
+  private static final int KAFKA_MAX_REQUEST_BYTES = 100 << 20;
+
   private @Nullable KafkaGroups groups;
   private @Nullable ExecutorService hashing;
 
@@ -135,15 +137,27 @@ public final class KafkaListener implements Extension {
             broker.meters());
     HostPort forwarded = broker.config().get(KafkaSettings.FORWARDED_LISTEN);
     if (forwarded != null) {
-      broker.server().listen(forwarded.resolve(), true, protocol);
+      broker.server().listen(forwarded.resolve(), true, protocol, maxRequestBytes(broker.config()));
     }
     InetSocketAddress address = broker.config().get(KafkaSettings.LISTEN).resolve();
-    InetSocketAddress bound = broker.server().listen(address, false, protocol);
+    InetSocketAddress bound =
+        broker.server().listen(address, false, protocol, maxRequestBytes(broker.config()));
     broker.listening(KafkaSettings.LISTEN, bound);
     HostPort advertised = broker.config().get(KafkaSettings.ADVERTISED);
     broker.advertiseToKafkaClients(
         advertised.port() == 0 ? new HostPort(advertised.host(), bound.getPort()) : advertised,
         broker.config().get(KafkaSettings.FORWARDED_ADVERTISED));
+  }
+
+  /**
+   * Clients cannot ask for this limit and assume Kafka's default, so it applies if it fits the
+   * heap.
+   */
+  private static int maxRequestBytes(BrokerConfig config) {
+    int frameBytes = config.get(BrokerConfig.MAX_FRAME_BYTES);
+    return config.isSet(BrokerConfig.MAX_FRAME_BYTES)
+        ? frameBytes
+        : (int) Math.min(KAFKA_MAX_REQUEST_BYTES, config.heapShare(4, frameBytes));
   }
 
   private static int sizeOf(MetadataState cluster) {

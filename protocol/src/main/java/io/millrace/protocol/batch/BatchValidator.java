@@ -117,7 +117,8 @@ public final class BatchValidator {
       maxTimestamp = checkRecords(header, record, limits);
       copy = header.recordCount() == 1 && isCopy(name -> record.header(name) != null);
     } catch (InvalidBatchException e) {
-      throw invalid(requireNonNull(e.getMessage()));
+      // A Kafka producer splits a batch that is too large, but gives up an invalid one.
+      throw e.code() == ErrorCode.RECORD_TOO_LARGE ? e : invalid(requireNonNull(e.getMessage()));
     } catch (MillraceException e) {
       throw new InvalidBatchException(
           e.code(), "the broker cannot validate the batch: " + e.getMessage());
@@ -146,7 +147,8 @@ public final class BatchValidator {
       throw tooLarge(batch, maxBytes);
     }
     if (decompressedBytes - allowance > MAX_ORIGINAL_DECOMPRESSED_BYTES) {
-      throw invalid(
+      throw new InvalidBatchException(
+          ErrorCode.RECORD_TOO_LARGE,
           "the batch decompresses to %d bytes, and the limit is %d; send smaller batches"
               .formatted(decompressedBytes, MAX_ORIGINAL_DECOMPRESSED_BYTES));
     }
@@ -262,7 +264,9 @@ public final class BatchValidator {
   private static void checkCounts(BatchHeader header) throws InvalidBatchException {
     int count = header.recordCount();
     if (count < 1 || count > MAX_RECORDS) {
-      throw invalid("record count " + count + " is not in 1.." + MAX_RECORDS);
+      throw new InvalidBatchException(
+          count < 1 ? ErrorCode.INVALID_BATCH : ErrorCode.RECORD_TOO_LARGE,
+          "record count " + count + " is not in 1.." + MAX_RECORDS);
     }
     if (header.lastOffsetDelta() != count - 1) {
       throw invalid(

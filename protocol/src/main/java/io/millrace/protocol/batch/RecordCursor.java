@@ -64,7 +64,14 @@ public final class RecordCursor implements AutoCloseable {
     }
     BatchPermit permit = BatchPermit.acquire(maxBytes);
     try {
-      return new RecordCursor(header, Codecs.decompress(header, stored, maxBytes), permit);
+      ByteBuffer records = Codecs.tryDecompress(header, stored, maxBytes);
+      if (records == null) {
+        throw new InvalidBatchException(
+            ErrorCode.RECORD_TOO_LARGE,
+            "the records exceed the limit of %d bytes after decompression; send smaller batches"
+                .formatted(maxBytes));
+      }
+      return new RecordCursor(header, records, permit);
     } catch (InvalidBatchException | RuntimeException e) {
       permit.close();
       throw e;

@@ -83,7 +83,11 @@ class BatchValidatorTest {
         attributes("codec 7", 7, "codec 7"),
         count("no record", 0, -1, "record count 0 is not in 1..1000000"),
         count("negative count", -1, -2, "record count -1"),
-        count("over the limit", 1_000_001, 1_000_000, "record count 1000001 is not in"),
+        forged(
+            "over the limit",
+            b -> b.putInt(57, 1_000_001),
+            ErrorCode.RECORD_TOO_LARGE,
+            "record count 1000001 is not in"),
         count("count above the delta", 4, 2, "last offset delta 2 must be record count - 1 = 3"),
         count("count below the delta", 2, 2, "last offset delta 2 must be record count - 1 = 1"),
         count("delta -1", 3, -1, "last offset delta -1"),
@@ -214,7 +218,7 @@ class BatchValidatorTest {
     ByteBuffer batch =
         TestBatches.build(codec, List.of(new TestBatches.Input(0, null, zeros, List.of())));
     InvalidBatchException e = rejected(batch, batch.remaining());
-    assertThat(e.code()).isEqualTo(ErrorCode.INVALID_BATCH);
+    assertThat(e.code()).isEqualTo(ErrorCode.RECORD_TOO_LARGE);
     assertThat(e).hasMessageContaining("exceed the limit of 21004288 bytes after decompression");
   }
 

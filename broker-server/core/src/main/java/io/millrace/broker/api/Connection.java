@@ -6,7 +6,7 @@ import io.millrace.broker.config.HostPort;
 import io.millrace.broker.credentials.PeerTranscript;
 import java.net.InetAddress;
 import java.util.Set;
-import java.util.concurrent.Executor;
+import java.util.concurrent.ScheduledExecutorService;
 import org.jspecify.annotations.Nullable;
 
 /** The view of a connection that handlers get. Use it on the event loop unless noted otherwise. */
@@ -19,7 +19,7 @@ public interface Connection {
   InetAddress address();
 
   /** Returns the connection's event loop. Thread-safe. */
-  Executor eventLoop();
+  ScheduledExecutorService eventLoop();
 
   /** Returns whether a client must log in to complete its handshake. */
   boolean requiresLogin();

@@ -43,7 +43,7 @@ public final class DecompressionQueue {
     this.budget = budget;
   }
 
-  /** Passes a batch to {@link Partition#append}. Every listener appends through this method. */
+  /** Passes a batch to {@link Partition#append}. */
   public void append(
       Connection connection,
       Partition partition,

@@ -41,13 +41,14 @@ public final class PartitionMessages {
   private PartitionMessages() {}
 
   /** Returns the local replica, or null if there is none or the topic id is malformed. */
-  static @Nullable Partition find(PartitionLookup partitions, ByteString topicId, int partition) {
+  public static @Nullable Partition find(
+      PartitionLookup partitions, ByteString topicId, int partition) {
     UUID id = Uuids.orNull(topicId);
     return id == null ? null : partitions.find(id, partition);
   }
 
   /** Returns the error for a partition that {@link #find} did not find. */
-  static Failure notFound(PartitionLookup partitions, ByteString topicId, int partition) {
+  public static Failure notFound(PartitionLookup partitions, ByteString topicId, int partition) {
     UUID id = Uuids.orNull(topicId);
     return id == null
         ? new Failure(ErrorCode.UNKNOWN_TOPIC, "a topic id has 16 bytes, not " + topicId.size())

@@ -66,6 +66,11 @@ public final class PartitionWrites<R> {
     }
   }
 
+  /** Adds a write that the caller starts itself. Its result is completed at the deadline. */
+  public void add(CompletableFuture<R> result, Function<ErrorInfo, R> errorResult) {
+    writes.add(new Write<>(result, errorResult));
+  }
+
   /** Adds the result of a write that must not start. */
   public void reject(R result) {
     writes.add(new Write<>(CompletableFuture.completedFuture(result), error -> result));
@@ -79,8 +84,12 @@ public final class PartitionWrites<R> {
   /** Starts the deadline and returns the results. Call it once, after starting all writes. */
   public CompletableFuture<List<R>> results() {
     Timeout timeout = timer.newTimeout(expired -> expire(), timeoutMillis, TimeUnit.MILLISECONDS);
-    return Futures.inOrder(writes.stream().map(Write::result).toList())
-        .whenComplete((results, failure) -> timeout.cancel());
+    return resultsWithoutDeadline().whenComplete((results, failure) -> timeout.cancel());
+  }
+
+  /** Returns the results of a request whose sender does not wait for them. */
+  public CompletableFuture<List<R>> resultsWithoutDeadline() {
+    return Futures.inOrder(writes.stream().map(Write::result).toList());
   }
 
   private void expire() {

@@ -77,7 +77,8 @@ final class InboundGate extends ChannelDuplexHandler {
     int pending = pendingFrameBytes.getAsInt();
     connection.received(bytes, pending > 0);
     if (grant != null && pending != before) {
-      releaseGrant(); // The reserved frame is complete.
+      connection.whenAdmitted(grant::release); // The reserved frame is complete.
+      grant = null;
     }
     if (grant == null && pending > SMALL_FRAME_BYTES) {
       reserve(ctx, pending);
@@ -93,8 +94,9 @@ final class InboundGate extends ChannelDuplexHandler {
   }
 
   private void reserve(ChannelHandlerContext ctx, int bytes) {
-    FrameBudget budget =
-        connection.role() == Role.PEER ? shared.peerInBudget : shared.clientInBudget;
+    FrameBudget ofClients =
+        bytes > shared.config.maxFrameBytes() ? shared.oversizedTurn : shared.clientInBudget;
+    FrameBudget budget = connection.role() == Role.PEER ? shared.peerInBudget : ofClients;
     grant =
         budget.reserve(
             connection.account(), bytes, () -> connection.runOnEventLoop(() -> granted(ctx)));

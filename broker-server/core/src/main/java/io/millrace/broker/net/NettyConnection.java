@@ -26,8 +26,8 @@ import java.net.InetSocketAddress;
 import java.util.LinkedHashSet;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.Executor;
 import java.util.concurrent.RejectedExecutionException;
+import java.util.concurrent.ScheduledExecutorService;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicLong;
 import org.jspecify.annotations.Nullable;
@@ -104,6 +104,7 @@ final class NettyConnection implements Connection {
   private boolean requiresLogin;
   private Runnable onResume = () -> {};
   private CompletableFuture<Void> lastRequest = CompletableFuture.completedFuture(null);
+  private CompletableFuture<?> lastAdmission = lastRequest;
 
   NettyConnection(Channel channel, ServerContext shared) {
     this.channel = channel;
@@ -134,7 +135,7 @@ final class NettyConnection implements Connection {
   }
 
   @Override
-  public Executor eventLoop() {
+  public ScheduledExecutorService eventLoop() {
     return channel.eventLoop();
   }
 
@@ -295,8 +296,14 @@ final class NettyConnection implements Connection {
   }
 
   /** Makes {@link #onFinished} wait for the newest request of an {@link OrderedProtocol}. */
-  void setLastRequest(CompletableFuture<?> response) {
+  void setLastRequest(CompletableFuture<?> response, CompletableFuture<?> admitted) {
     lastRequest = response.handle((result, failure) -> null); // Does not retain the response.
+    lastAdmission = admitted;
+  }
+
+  /** Runs an action, on any thread, once the frame of the newest request is no longer needed. */
+  void whenAdmitted(Runnable action) {
+    lastAdmission.whenComplete((result, failure) -> action.run());
   }
 
   /**

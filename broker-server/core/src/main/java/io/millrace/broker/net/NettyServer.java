@@ -150,11 +150,16 @@ public final class NettyServer implements AutoCloseable {
   /**
    * Serves another protocol on its own port, and returns the bound address. Its connections share
    * the client event loops, memory budgets, connection limit and stall detection.
+   *
+   * @param maxFrameBytes the largest request, which may exceed {@code max.frame.bytes}
    */
   public InetSocketAddress listen(
-      InetSocketAddress address, boolean forwarded, OrderedProtocol protocol) throws IOException {
+      InetSocketAddress address, boolean forwarded, OrderedProtocol protocol, int maxFrameBytes)
+      throws IOException {
     return bind(
-        address, forwarded, (channel, connection) -> addHandlers(channel, connection, protocol));
+        address,
+        forwarded,
+        (channel, connection) -> addHandlers(channel, connection, protocol, maxFrameBytes));
   }
 
   private InetSocketAddress bind(
@@ -309,7 +314,8 @@ public final class NettyServer implements AutoCloseable {
         .addFirst(new SlowLinkHandler(shared.faults, () -> connection.peerBrokerId() != 0));
   }
 
-  void addHandlers(Channel channel, NettyConnection connection, OrderedProtocol protocol) {
+  void addHandlers(
+      Channel channel, NettyConnection connection, OrderedProtocol protocol, int maxFrameBytes) {
     if (!connection.requiresLogin()) {
       try {
         connection.acceptClient(); // There is no other handshake.
@@ -323,7 +329,7 @@ public final class NettyServer implements AutoCloseable {
         new SizePrefixDecoder(
             () ->
                 connection.role().isAdmitted() || connection.certificatePrincipal() != null
-                    ? config.maxFrameBytes()
+                    ? maxFrameBytes
                     : NetworkConfig.HANDSHAKE_FRAME_BYTES,
             connection::defersRequests);
     channel

@@ -16,20 +16,31 @@ import java.util.ArrayDeque;
 import java.util.Deque;
 import java.util.Iterator;
 import java.util.List;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Starts the requests of an {@link OrderedProtocol} and sends their responses in request order.
  *
- * <p>The connection is not read while a request that is not pipelined is in progress, or while the
- * pipeline is full. A fast producer is therefore slowed by TCP before the broker has to reject its
- * batches, even if it never waits for a response. Runs on the event loop.
+ * <p>The connection is not read while a request waits to be admitted, while one that is not
+ * pipelined is in progress, or while the pipeline is full. A busy broker therefore slows a producer
+ * through TCP, even one that never waits for a response. Runs on the event loop.
  */
 final class OrderedDispatcher extends ChannelInboundHandlerAdapter {
 
   /** Well below the bytes that one partition accepts before it throttles. */
   static final int MAX_PIPELINE_BYTES = 4 << 20;
 
-  private record Slot(Exchange exchange, int requestBytes) {}
+  private record Slot(Exchange exchange, int requestBytes) {
+    boolean isDone() {
+      return exchange.response().isDone() && exchange.admitted().isDone();
+    }
+
+    boolean letsNextStart() {
+      return exchange.pipelined()
+          && exchange.admitted().isDone()
+          && !exchange.admitted().isCompletedExceptionally();
+    }
+  }
 
   private final NettyConnection connection;
   private final OrderedProtocol protocol;
@@ -50,46 +61,55 @@ final class OrderedDispatcher extends ChannelInboundHandlerAdapter {
             "the client sent plaintext. Set its security.protocol to SASL_SSL or SSL");
       } else if (!connection.isClosing() && ctx.channel().isActive()) {
         connection.requestStarted();
-        RaftPools.submitTogether(
-            () ->
-                add(
-                    new Slot(
-                        protocol.handle(connection, frame.nioBuffer()), frame.readableBytes())));
+        RaftPools.submitTogether(() -> add(protocol.handle(connection, frame.nioBuffer()), frame));
       }
     } finally {
       frame.release();
     }
   }
 
-  private void add(Slot slot) {
-    slots.add(slot);
-    connection.setLastRequest(slot.exchange.response());
-    pipelineBytes += slot.requestBytes;
-    if (isFull()) {
+  private void add(Exchange exchange, ByteBuf frame) {
+    slots.add(new Slot(exchange, frame.readableBytes()));
+    connection.setLastRequest(exchange.response(), exchange.admitted());
+    pipelineBytes += frame.readableBytes();
+    boolean waits = !exchange.admitted().isDone();
+    if (waits || isFull()) {
       connection.pause(NettyConnection.ORDER);
     }
-    slot.exchange
-        .response()
-        .whenComplete(
-            (response, failure) -> {
-              FatalErrorHandler.reportIfError(failure);
-              connection.runOnEventLoop(this::sendCompleted);
-            });
+    if (waits) {
+      frame.retain();
+      exchange
+          .admitted()
+          .whenComplete(
+              (result, failure) -> {
+                frame.release();
+                progressed(failure);
+              });
+    }
+    exchange.response().whenComplete((response, failure) -> progressed(failure));
+  }
+
+  private void progressed(@Nullable Throwable failure) {
+    FatalErrorHandler.reportIfError(failure);
+    connection.runOnEventLoop(this::sendCompleted);
   }
 
   private boolean isFull() {
     return !slots.isEmpty()
-        && (pipelineBytes >= MAX_PIPELINE_BYTES || !slots.getLast().exchange.pipelined());
+        && (pipelineBytes >= MAX_PIPELINE_BYTES || !slots.getLast().letsNextStart());
   }
 
   /** Also runs after the connection has closed, when sending only releases the responses. */
   private void sendCompleted() {
-    while (!slots.isEmpty() && slots.getFirst().exchange.response().isDone()) {
+    while (!slots.isEmpty() && slots.getFirst().isDone()) {
       Slot slot = slots.remove();
       pipelineBytes -= slot.requestBytes;
-      if (!slot.exchange.response().isCompletedExceptionally()) {
+      boolean failed = slot.exchange.response().isCompletedExceptionally();
+      if (!failed) {
         send(slot.exchange.response().join());
-      } else if (!connection.isClosing()) {
+      }
+      if ((failed || slot.exchange.admitted().isCompletedExceptionally())
+          && !connection.isClosing()) {
         connection.closeAfter(
             OutboundResponse.thenClose(Unpooled.EMPTY_BUFFER, connection.rejectionReason()));
       }

@@ -15,7 +15,7 @@ public interface OrderedProtocol {
   /**
    * Starts a request. Runs on the event loop and must not block.
    *
-   * @param request the bytes after the size, valid only until this method returns
+   * @param request the bytes after the size, valid until the exchange is admitted
    */
   Exchange handle(Connection connection, ByteBuffer request);
 
@@ -25,8 +25,18 @@ public interface OrderedProtocol {
    * @param response may complete on any thread. If it fails, the connection is closed after the
    *     earlier responses.
    * @param pipelined whether the next request may start before this one completes
+   * @param admitted completes, on any thread, when the broker has taken over the request's work.
+   *     The connection is not read until then. If it fails, the connection is closed after this
+   *     response.
    */
-  record Exchange(CompletableFuture<Response> response, boolean pipelined) {}
+  record Exchange(
+      CompletableFuture<Response> response, boolean pipelined, CompletableFuture<?> admitted) {
+
+    /** Creates an exchange that is admitted already. */
+    public Exchange(CompletableFuture<Response> response, boolean pipelined) {
+      this(response, pipelined, CompletableFuture.completedFuture(null));
+    }
+  }
 
   /**
    * An encoded response, including its size prefix.

@@ -21,6 +21,12 @@ final class ServerContext {
   /** The same for brokers. It is separate, so that clients cannot delay replication. */
   final FrameBudget peerInBudget;
 
+  /**
+   * Admits one frame above {@code max.frame.bytes} at a time, for a port with a higher limit. In
+   * the budget of the other frames, one such frame on a slow link could keep them all waiting.
+   */
+  final FrameBudget oversizedTurn = new FrameBudget(1);
+
   /** The bytes of the responses that are not written yet. */
   final ByteBudget outBudget;
 

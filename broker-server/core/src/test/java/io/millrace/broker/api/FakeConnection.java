@@ -3,11 +3,12 @@ package io.millrace.broker.api;
 import io.millrace.broker.common.Account;
 import io.millrace.broker.config.HostPort;
 import io.millrace.broker.credentials.PeerTranscript;
+import io.netty.channel.embedded.EmbeddedChannel;
 import java.net.InetAddress;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Set;
-import java.util.concurrent.Executor;
+import java.util.concurrent.ScheduledExecutorService;
 
 /** Records the calls that handlers make. */
 public final class FakeConnection implements Connection {
@@ -117,6 +118,11 @@ public final class FakeConnection implements Connection {
     peerBrokerId = brokerId;
   }
 
+  /** Runs its tasks when a test asks it to. */
+  public final EmbeddedChannel channel = new EmbeddedChannel();
+
+  private final ScheduledExecutorService loop = channel.eventLoop();
+
   @Override
   public Runnable onClose(Runnable action) {
     closeActions.add(action);
@@ -124,7 +130,7 @@ public final class FakeConnection implements Connection {
   }
 
   @Override
-  public Executor eventLoop() {
-    return Runnable::run;
+  public ScheduledExecutorService eventLoop() {
+    return loop;
   }
 }

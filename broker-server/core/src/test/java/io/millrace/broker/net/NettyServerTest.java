@@ -938,7 +938,7 @@ class NettyServerTest {
           sender.complete(connection);
           return new OrderedProtocol.Exchange(response, false);
         };
-    try (RawClient client = new RawClient(server.listen(ANY_PORT, false, longPoll))) {
+    try (RawClient client = new RawClient(server.listen(ANY_PORT, false, longPoll, 1 << 20))) {
       client.write(new byte[] {0, 0, 0, 1, 7});
       sender.join().disconnect();
       await().until(() -> server.connectionCount() == 0);

@@ -20,6 +20,8 @@ import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicReference;
 import java.util.function.IntSupplier;
 import org.apache.kafka.common.errors.ApiException;
 import org.apache.kafka.common.errors.UnsupportedVersionException;
@@ -57,6 +59,11 @@ public final class KafkaProtocol implements OrderedProtocol {
   /** Later releases imply requests that are not served here, such as those for Streams groups. */
   private static final short KAFKA_3_9_METADATA_VERSION = 21;
 
+  /** A Produce waits this long for memory, in all as long as a client's default request timeout. */
+  private static final int MEMORY_RETRY_MILLIS = 100;
+
+  private static final int MEMORY_RETRIES = 300;
+
   private final ApiTable apis;
   private final KafkaLogin login;
   private final SharedBudget budget;
@@ -89,11 +96,17 @@ public final class KafkaProtocol implements OrderedProtocol {
 
   @Override
   public Exchange handle(Connection connection, ByteBuffer bytes) {
+    return handle(connection, bytes, MEMORY_RETRIES);
+  }
+
+  private Exchange handle(Connection connection, ByteBuffer frame, int retries) {
+    ByteBuffer bytes = frame.duplicate();
     if (login.expectsBareToken(connection)) {
       return exchangeBareToken(connection, bytes);
     }
     ApiKeys key = null;
     Caller caller = null;
+    String unsupported = null;
     BoundedReader in;
     RequestHeader header;
     AbstractRequest request;
@@ -102,6 +115,7 @@ public final class KafkaProtocol implements OrderedProtocol {
       caller = login.identify(connection, key); // Before spending any work on decoding.
       short version = bytes.getShort(bytes.position() + Short.BYTES);
       boolean supported = apis.find(key, version) != null;
+      unsupported = supported ? null : describeUnsupported(key, version);
       in = new BoundedReader(bytes, key, version, supported, clusterSize, budget.maxShare());
       short headerVersion = key.requestHeaderVersion(version);
       header = new RequestHeader(new RequestHeaderData(in, headerVersion), headerVersion);
@@ -110,11 +124,46 @@ public final class KafkaProtocol implements OrderedProtocol {
       }
       request = in.readBody();
     } catch (RuntimeException e) {
+      if (unsupported != null) { // The decoder's error would only describe a symptom.
+        return close(connection, "Unsupported Kafka request", unsupported);
+      }
       return caller == null && e instanceof CloseConnectionException
           ? close(connection, "Unauthenticated Kafka request", String.valueOf(e.getMessage()))
           : close(connection, "Invalid Kafka request", (key == null ? "" : key.name + ": ") + e);
     }
-    return serve(connection, caller, header, request, in.heapBytes());
+    Account account = connection.account();
+    long heapBytes = in.heapBytes();
+    if (budget.tryAcquire(account, heapBytes)) {
+      return serve(
+          connection,
+          caller,
+          header,
+          request,
+          () -> budget.release(account, heapBytes),
+          PIPELINED.contains(key));
+    }
+    if (heapBytes <= SMALL_REQUEST_BYTES) {
+      return serve(connection, caller, header, request, () -> {}, false);
+    }
+    if (key == ApiKeys.PRODUCE && retries > 0) {
+      return handleLater(connection, frame, retries - 1);
+    }
+    return close(
+        connection,
+        "No memory for a Kafka request",
+        "it needs %d bytes: %s. Raise network.request.bytes"
+            .formatted(heapBytes, budget.describeUse(account)));
+  }
+
+  /** Keeps a Produce as bytes, because closing would lose the records of a client with acks=0. */
+  private Exchange handleLater(Connection connection, ByteBuffer frame, int retries) {
+    CompletableFuture<Exchange> later =
+        CompletableFuture.supplyAsync(
+            () -> handle(connection, frame, retries),
+            task ->
+                connection.eventLoop().schedule(task, MEMORY_RETRY_MILLIS, TimeUnit.MILLISECONDS));
+    return new Exchange(
+        later.thenCompose(Exchange::response), false, later.thenCompose(Exchange::admitted));
   }
 
   private Exchange serve(
@@ -122,20 +171,16 @@ public final class KafkaProtocol implements OrderedProtocol {
       Caller caller,
       RequestHeader header,
       AbstractRequest request,
-      long heapBytes) {
-    Account account = connection.account();
-    boolean withinBudget = budget.tryAcquire(account, heapBytes);
-    if (!withinBudget && heapBytes > SMALL_REQUEST_BYTES) {
-      return close(
-          connection,
-          "No memory for a Kafka request",
-          "it needs %d bytes: %s. Raise network.request.bytes"
-              .formatted(heapBytes, budget.describeUse(account)));
-    }
-    Runnable release = withinBudget ? () -> budget.release(account, heapBytes) : () -> {};
+      Runnable release,
+      boolean pipelined) {
+    var admitted = new AtomicReference<CompletableFuture<?>>(completedFuture(null));
+    String clientId = Objects.toString(header.clientId(), "");
+    var decoded =
+        new KafkaRequest<>(
+            request.data(), header.apiVersion(), clientId, connection, caller, admitted::set);
     Timer.Sample started = Timer.start();
     CompletableFuture<Response> response =
-        call(connection, caller, header, request)
+        call(header, decoded)
             .exceptionally(failure -> errorResponse(request, requireNonNull(failure.getCause())))
             .thenApply(body -> encode(header, request, body, release))
             .whenComplete(
@@ -146,7 +191,7 @@ public final class KafkaProtocol implements OrderedProtocol {
                     logClose(connection, header.apiKey(), requireNonNull(failure.getCause()));
                   }
                 });
-    return new Exchange(response, withinBudget && PIPELINED.contains(header.apiKey()));
+    return new Exchange(response, pipelined, requireNonNull(admitted.get()));
   }
 
   /** Bare SASL tokens have no error code, so a failed login closes the connection. */
@@ -209,10 +254,8 @@ public final class KafkaProtocol implements OrderedProtocol {
 
   /** Runs the handler. The future wraps any failure in a {@code CompletionException}. */
   private CompletableFuture<ApiMessage> call(
-      Connection connection, Caller caller, RequestHeader header, AbstractRequest request) {
-    String clientId = Objects.toString(header.clientId(), "");
-    return completedFuture(
-            new KafkaRequest<>(request.data(), header.apiVersion(), clientId, connection, caller))
+      RequestHeader header, KafkaRequest<ApiMessage> request) {
+    return completedFuture(request)
         .thenCompose(
             decoded -> handlerOf(header).handle(decoded).thenApply(ApiMessage.class::cast));
   }
@@ -221,10 +264,13 @@ public final class KafkaProtocol implements OrderedProtocol {
     ApiTable.Handler<ApiMessage> handler = apis.find(header.apiKey(), header.apiVersion());
     if (handler == null) {
       throw new UnsupportedVersionException(
-          "Millrace does not support %s version %d"
-              .formatted(header.apiKey().name, header.apiVersion()));
+          describeUnsupported(header.apiKey(), header.apiVersion()));
     }
     return handler;
+  }
+
+  private static String describeUnsupported(ApiKeys key, short version) {
+    return "Millrace does not support %s version %d".formatted(key.name, version);
   }
 
   /** A handler whose response has long {@link HashTables} must build its error response itself. */

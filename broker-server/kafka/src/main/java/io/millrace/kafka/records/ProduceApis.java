@@ -6,8 +6,9 @@ import com.google.protobuf.ByteString;
 import io.millrace.auth.Authorizer;
 import io.millrace.auth.Permission;
 import io.millrace.broker.BrokerServices;
-import io.millrace.broker.api.Connection;
+import io.millrace.broker.api.PartitionMessages;
 import io.millrace.broker.api.PartitionWrites;
+import io.millrace.broker.cluster.Deadlines;
 import io.millrace.broker.common.Failure;
 import io.millrace.broker.log.segment.CorruptLogException;
 import io.millrace.broker.partition.Partition;
@@ -15,6 +16,7 @@ import io.millrace.broker.partition.append.AppendOptions;
 import io.millrace.broker.partition.append.AppendResult;
 import io.millrace.broker.partition.state.BatchId;
 import io.millrace.common.ErrorCode;
+import io.millrace.kafka.config.Changes;
 import io.millrace.kafka.protocol.ApiTable;
 import io.millrace.kafka.protocol.CloseConnectionException;
 import io.millrace.kafka.protocol.Futures;
@@ -25,9 +27,11 @@ import io.millrace.protocol.batch.BatchHeader;
 import io.millrace.protocol.message.TransactionRef;
 import java.io.IOException;
 import java.nio.ByteBuffer;
+import java.util.ArrayDeque;
 import java.util.ArrayList;
 import java.util.Iterator;
 import java.util.List;
+import java.util.Queue;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.Consumer;
 import org.apache.kafka.common.errors.InvalidRequiredAcksException;
@@ -46,7 +50,7 @@ import org.jspecify.annotations.Nullable;
 
 /**
  * Handles Produce. Batches take the same path as native ones, so {@code acks=1} waits for a
- * majority just as {@code acks=all} does.
+ * majority just as {@code acks=all} does. {@link OrderedAppends} keeps them in order.
  */
 public final class ProduceApis {
 
@@ -96,6 +100,7 @@ public final class ProduceApis {
     var options = new AppendOptions(0, false, null, 0, transactionOf(request));
     PartitionWrites<PartitionProduceResponse> writes = partitions.newWrites(data.timeoutMs());
     RecordErrors recordErrors = new RecordErrors();
+    Queue<OrderedAppends.Write> batches = new ArrayDeque<>();
     for (TopicProduceData topic : data.topicData()) {
       if (!request.caller().authorize(Permission.TOPIC_WRITE, topic.name())) {
         topic.partitionData().forEach(item -> writes.reject(denied(item, null)));
@@ -111,19 +116,23 @@ public final class ProduceApis {
           continue;
         }
         Target target = new Target(topic.name(), item.index(), id, recordErrors);
-        writes.start(
-            topicId,
-            item.index(),
-            (partition, done) ->
-                append(request.connection(), target, partition, batch, options, done),
-            error -> toResult(target, ErrorCode.of(error.getCode()), null));
+        var write = new BatchWrite(target, topicId, batch, options);
+        batches.add(write);
+        writes.add(write.response, error -> toResult(target, ErrorCode.of(error.getCode()), null));
       }
     }
+    // Without acks, nobody would hear of a timeout and send the records again.
+    boolean oneWay = data.acks() == 0;
+    long timeoutMillis =
+        oneWay ? Long.MAX_VALUE : Deadlines.millisFor(Changes.context(data.timeoutMs()));
+    var appends =
+        new OrderedAppends(
+            request.connection(), broker.decompressionPool(), batches, timeoutMillis);
+    request.admitWhen().accept(appends.start());
     boolean canAbort =
         !options.transaction().getId().isEmpty()
             && request.version() >= FIRST_VERSION_WITH_ABORTABLE;
-    return writes
-        .results()
+    return (oneWay ? writes.resultsWithoutDeadline() : writes.results())
         .thenApply(
             results -> canAbort ? results.stream().map(ProduceApis::abortable).toList() : results)
         .thenApply(results -> toResponse(data, results.iterator()));
@@ -136,43 +145,92 @@ public final class ProduceApis {
         : result;
   }
 
-  private void append(
-      Connection connection,
-      Target target,
-      Partition partition,
-      ByteBuffer batch,
-      AppendOptions options,
-      Consumer<PartitionProduceResponse> done) {
-    long maxBytes = partitions.maxBatchBytes(target.topic);
-    if (batch.remaining() > maxBytes) {
-      String message =
-          "The batch has %d bytes, but max.message.bytes is %d. Send less or raise that";
-      done.accept(
-          toResult(
-              target, ErrorCode.RECORD_TOO_LARGE, message.formatted(batch.remaining(), maxBytes)));
-      return;
+  /** One batch, which stays in the receive buffer until its turn. */
+  private final class BatchWrite implements OrderedAppends.Write {
+    final CompletableFuture<PartitionProduceResponse> response = new CompletableFuture<>();
+    private final Target target;
+    private final ByteString topicId;
+    private final ByteBuffer received;
+    private final AppendOptions options;
+    private @Nullable Partition partition;
+    private ByteBuffer batch = ByteBuffer.allocate(0);
+
+    /** Whether the last attempt has lacked only room, so that its copy is valid. */
+    private boolean validated;
+
+    BatchWrite(Target target, ByteString topicId, ByteBuffer received, AppendOptions options) {
+      this.target = target;
+      this.topicId = topicId;
+      this.received = received;
+      this.options = options;
     }
-    Consumer<AppendResult> respond = result -> respond(target, partition, batch, result, done);
-    // The second attempt runs in the callback of the first, and so before the next batch.
-    broker
-        .appends()
-        .append(
-            connection,
-            partition,
-            batch,
-            options,
-            result -> {
-              if (result.status().code() == ErrorCode.UNKNOWN_PRODUCER
-                  && unknownProducers.mayResume(
-                      target.topic,
-                      target.partition,
-                      requireNonNull(target.id),
-                      partition.leaderTerm())) {
-                partition.appendTrusted(batch, RESUME, respond);
-              } else {
-                respond.accept(result);
-              }
-            });
+
+    @Override
+    public boolean isCompressed() {
+      return received.remaining() >= BatchHeader.SIZE
+          && (BatchHeader.attributes(received, 0) & BatchHeader.CODEC_MASK) != 0;
+    }
+
+    @Override
+    public boolean isIdempotent() {
+      return target.id != null;
+    }
+
+    @Override
+    public CompletableFuture<AppendResult> attempt() {
+      Partition found = PartitionMessages.find(broker.partitions(), topicId, target.partition);
+      partition = found;
+      if (found == null) {
+        return rejected(PartitionMessages.notFound(broker.partitions(), topicId, target.partition));
+      }
+      long maxBytes = partitions.maxBatchBytes(target.topic);
+      if (received.remaining() > maxBytes) {
+        String message =
+            "The batch has %d bytes, but max.message.bytes is %d. Send less or raise that";
+        return rejected(
+            new Failure(
+                ErrorCode.RECORD_TOO_LARGE, message.formatted(received.remaining(), maxBytes)));
+      }
+      CompletableFuture<AppendResult> result = new CompletableFuture<>();
+      Consumer<AppendResult> done = first -> resumeIfUnknown(found, first, result);
+      if (validated) {
+        found.appendTrusted(batch, options, done);
+      } else {
+        batch = ByteBuffer.allocate(received.remaining()).put(received.duplicate()).flip();
+        found.append(batch, options, done);
+      }
+      // A transactional batch is throttled before it has joined its transaction, too.
+      validated =
+          result.isDone()
+              && result.join().status().code() == ErrorCode.THROTTLED
+              && options.transaction().getId().isEmpty();
+      return result;
+    }
+
+    private static CompletableFuture<AppendResult> rejected(Failure error) {
+      return CompletableFuture.completedFuture(AppendResult.failed(error));
+    }
+
+    /** The second append runs in the callback of the first, and so before the next batch. */
+    private void resumeIfUnknown(
+        Partition found, AppendResult first, CompletableFuture<AppendResult> result) {
+      if (first.status().code() == ErrorCode.UNKNOWN_PRODUCER
+          && unknownProducers.mayResume(
+              target.topic, target.partition, requireNonNull(target.id), found.leaderTerm())) {
+        found.appendTrusted(batch, RESUME, result::complete);
+      } else {
+        result.complete(first);
+      }
+    }
+
+    @Override
+    public void finish(AppendResult result) {
+      if (partition == null) {
+        response.complete(toResult(target, result.status().code(), null));
+      } else {
+        respond(target, partition, batch, result, response::complete);
+      }
+    }
   }
 
   private void respond(
@@ -244,12 +302,12 @@ public final class ProduceApis {
     return TransactionRef.newBuilder().setId(id).setVerifyOnly(verifyOnly).build();
   }
 
-  /** Moves a batch to the heap, because it must outlive the receive buffer. */
+  /** Removes a batch from the request, which outlives the receive buffer. */
   private static ByteBuffer takeBatch(PartitionProduceData item) {
     MemoryRecords records =
         item.records() == null ? MemoryRecords.EMPTY : (MemoryRecords) item.records();
     item.setRecords(null);
-    return ByteBuffer.allocate(records.sizeInBytes()).put(records.buffer()).flip();
+    return records.buffer().slice();
   }
 
   private PartitionProduceResponse toResult(

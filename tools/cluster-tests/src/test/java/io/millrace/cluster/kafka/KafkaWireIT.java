@@ -116,7 +116,7 @@ class KafkaWireIT {
     "HTTP, 474554202f20",
     "TLS, 160301020001",
     "negative size, ffffffff",
-    "one byte too large, 01400001",
+    "one byte too large, 06400001",
     "empty frame, 00000000",
     "unknown API, 0000000a7fff000000000001ffff",
     "huge array, 0000000e0003000100000001ffff7fffffff"
