@@ -64,9 +64,14 @@ public final class BrokerMain {
     if (config.get(BrokerConfig.AUTH_ENABLED)) {
       throw new ConfigException("auth.enabled needs an administrator; use broker format --admin");
     }
-    ClusterSecretFile.createIfMissing(secret);
+    boolean isNew = ClusterSecretFile.createIfMissing(secret);
     Path data = config.get(BrokerConfig.DATA_DIR);
-    BrokerStorage.format(new LocalDisk(), data, config.get(BrokerConfig.CLUSTER_ID), id, voters);
+    String clusterId = config.get(BrokerConfig.CLUSTER_ID);
+    if (voters.size() == 1 && !isNew) {
+      BrokerStorage.formatUndecided(new LocalDisk(), data, clusterId, id); // It may have grown.
+    } else {
+      BrokerStorage.format(new LocalDisk(), data, clusterId, id, voters);
+    }
   }
 
   private static void run(BrokerConfig config) throws IOException {

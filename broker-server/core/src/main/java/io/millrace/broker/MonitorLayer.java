@@ -40,6 +40,7 @@ final class MonitorLayer {
             () -> replicasOpen.getAsBoolean() && context.clock.isSynchronized(),
             () -> catchUp.isComplete(raft.metadataGroup.state()),
             cluster.metadata::hasLeaderContact,
+            raft.network::hasRejectedHandshake,
             raft.replicas::isDiskHung,
             context.diskSpace);
     events =

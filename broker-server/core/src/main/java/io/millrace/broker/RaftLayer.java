@@ -6,6 +6,7 @@ import io.millrace.broker.cluster.ClusterPeers;
 import io.millrace.broker.cluster.metadata.MetadataRaftGroup;
 import io.millrace.broker.common.EventLog;
 import io.millrace.broker.common.Platform;
+import io.millrace.broker.common.RejectedException;
 import io.millrace.broker.common.Status;
 import io.millrace.broker.config.BrokerConfig;
 import io.millrace.broker.datadir.DataDirectory;
@@ -28,6 +29,7 @@ import io.millrace.broker.replica.lifecycle.MetadataReplica;
 import io.millrace.broker.replica.lifecycle.ReplicaManager;
 import io.millrace.broker.replica.repair.ReplicaLocator;
 import io.millrace.broker.time.ClusterClock;
+import io.millrace.common.ErrorCode;
 import io.millrace.protocol.frame.NameResolver;
 import io.millrace.protocol.message.PeerHelloRequest;
 import io.netty.channel.EventLoopGroup;
@@ -35,10 +37,15 @@ import java.io.IOException;
 import java.net.InetAddress;
 import java.net.InetSocketAddress;
 import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.Supplier;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
 
 /** Wires replication: connections to peers, Raft hard state, replicas and the metadata log. */
 final class RaftLayer {
+
+  private static final Logger LOG = LoggerFactory.getLogger(RaftLayer.class);
 
   /** A peer that cannot connect to this broker sends no pings, so the wait for one is limited. */
   private static final long CLOCK_WAIT_MILLIS = 10_000;
@@ -56,6 +63,8 @@ final class RaftLayer {
 
   private final BrokerContext context;
   private final long startMillis;
+  private final AtomicBoolean warnedOfList = new AtomicBoolean();
+  private final AtomicBoolean metOtherHistory = new AtomicBoolean();
 
   RaftLayer(
       BrokerContext context, Supplier<InetSocketAddress> advertised, ReplicaLocator replicaLocator)
@@ -143,6 +152,7 @@ final class RaftLayer {
   void start() throws IOException {
     metadataGroup.addListener(peers::metadataChanged);
     metadataGroup.addListener(this::synchronizeClock);
+    metadataGroup.addListener(this::warnIfListedAlone);
     network.watch(
         new FailureDetector.Listener() {
           @Override
@@ -160,6 +170,7 @@ final class RaftLayer {
     context.directory.bootstrapVoters().forEach(network::addPeer);
     context.config.get(BrokerConfig.CLUSTER_BROKERS).keySet().forEach(network::addPeer);
     metadataReplica.start();
+    firstStart.listening(context.scheduler);
   }
 
   /**
@@ -188,6 +199,42 @@ final class RaftLayer {
     return !context.clock.hasHeard(peer) && waitedMillis >= 0 && waitedMillis < CLOCK_WAIT_MILLIS;
   }
 
+  private void warnIfListedAlone() {
+    if (context.config.get(BrokerConfig.CLUSTER_BROKERS).size() == 1
+        && context.config.get(BrokerConfig.LISTEN).port() != 0
+        && metadataGroup.state().brokers().size() > 1
+        && !warnedOfList.getAndSet(true)) {
+      LOG.warn(
+          "The cluster has grown, but cluster.brokers lists only this broker. Add the others, so that it finds them if it loses its disk");
+    }
+  }
+
+  /**
+   * Stops a founder if a peer has it registered with another directory. Only a directory that joins
+   * can replace one, so this broker is part of a second cluster under the same id, or is about to
+   * be.
+   */
+  private void requireSameHistory(PeerHelloRequest hello) {
+    String registered = hello.getReceiverIncarnation();
+    if (context.directory.joins()
+        || registered.isEmpty()
+        || registered.equals(context.self.incarnation().toString())) {
+      return;
+    }
+    String reason =
+        "Broker %d belongs to a cluster that has this cluster's id, but another history"
+            .formatted(hello.getBrokerId());
+    if (!metOtherHistory.getAndSet(true)) {
+      context.diskPool.execute(
+          () ->
+              context
+                  .executors
+                  .fatalErrorHandler()
+                  .fatal(context.directory.markOtherHistory(reason)));
+    }
+    throw new RejectedException(ErrorCode.INCARNATION_MISMATCH, "%s", reason);
+  }
+
   /** Stops all traffic with the peers. The replicas must have stopped. */
   void closeConnections() {
     transport.close();
@@ -203,6 +250,7 @@ final class RaftLayer {
    * order to register, but its address is not trusted until that is committed.
    */
   void authorizePeer(PeerHelloRequest hello) {
+    requireSameHistory(hello);
     knownPeers.learn(hello);
     firstStart.peerConnected(hello.getBrokerId(), !hello.getKnowsNoCluster());
     Status status = knownPeers.checkIncarnation(hello.getBrokerId(), hello.getIncarnation());

@@ -1,5 +1,6 @@
 package io.millrace.broker.datadir;
 
+import static java.nio.charset.StandardCharsets.UTF_8;
 import static java.util.Objects.requireNonNull;
 
 import io.millrace.broker.common.Failure;
@@ -45,6 +46,7 @@ public final class DataDirectory implements AutoCloseable {
   private record Id(LocalBroker identity, List<Integer> voters, boolean mayFound) {}
 
   private static final String MAY_FOUND = "may-found";
+  private static final String OTHER_HISTORY_FILE = "other-history";
 
   private final Disk disk;
   private final Path path;
@@ -137,6 +139,10 @@ public final class DataDirectory implements AutoCloseable {
    */
   public static DataDirectory open(Disk disk, Path dataDir, int brokerId, String clusterId) {
     try {
+      Path conflict = dataDir.resolve(OTHER_HISTORY_FILE);
+      if (disk.exists(conflict)) {
+        throw rejected("%s", UTF_8.decode(AtomicFile.read(disk, conflict, Short.MAX_VALUE)));
+      }
       readId(disk, dataDir, brokerId, clusterId); // Leaves no lock file in a foreign directory.
       DirectoryLock lock = lock(disk, dataDir);
       try {
@@ -201,6 +207,23 @@ public final class DataDirectory implements AutoCloseable {
       throw new DataDirectoryException("write to", path, e);
     }
     id = founder;
+  }
+
+  /**
+   * Durably keeps the broker from starting again, and returns the error for the operator. After
+   * each restart it could otherwise acknowledge a few records before a peer reaches it.
+   */
+  public String markOtherHistory(String reason) {
+    Path file = path.resolve(OTHER_HISTORY_FILE);
+    String error =
+        "%s. If this directory is the right one, stop that broker and delete %s"
+            .formatted(reformatRequired(reason).getMessage(), file);
+    try {
+      AtomicFile.write(disk, file, UTF_8.encode(error));
+      return error;
+    } catch (IOException e) {
+      return error + ". Failed to write that file: " + e;
+    }
   }
 
   /** Returns the machine's boot id during the last run, if known. */
@@ -286,7 +309,8 @@ public final class DataDirectory implements AutoCloseable {
     if (!isFormatted(disk, dataDir)
         && (!disk.exists(dataDir) || dataEntries(disk, dataDir).isEmpty())) {
       throw rejected(
-          "Data directory %s is not formatted. Run `bin/millrace broker format`", dataDir);
+          "Data directory %s is not formatted. If the cluster exists, run `bin/millrace broker format --config FILE --join`. Omit --join only for a new cluster",
+          dataDir);
     }
     ChecksummedProperties.Content content = idFile(disk, dataDir).load();
     if (content.status() instanceof Failure error) {

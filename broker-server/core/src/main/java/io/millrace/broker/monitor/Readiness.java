@@ -13,6 +13,7 @@ public final class Readiness {
   private final BooleanSupplier replicasOpen;
   private final BooleanSupplier caughtUp;
   private final BooleanSupplier hasMetadataLeader;
+  private final BooleanSupplier isRejected;
   private final BooleanSupplier diskHangs;
   private final DiskSpace diskSpace;
   private final Map<String, BooleanSupplier> startupWork = new ConcurrentSkipListMap<>();
@@ -25,16 +26,19 @@ public final class Readiness {
    * @param replicasOpen whether the broker knows the time, has loaded the metadata and opened its
    *     replicas
    * @param caughtUp see {@link CatchUp}
+   * @param isRejected whether a handshake with a peer fails its checks
    */
   public Readiness(
       BooleanSupplier replicasOpen,
       BooleanSupplier caughtUp,
       BooleanSupplier hasMetadataLeader,
+      BooleanSupplier isRejected,
       BooleanSupplier diskHangs,
       DiskSpace diskSpace) {
     this.replicasOpen = replicasOpen;
     this.caughtUp = caughtUp;
     this.hasMetadataLeader = hasMetadataLeader;
+    this.isRejected = isRejected;
     this.diskHangs = diskHangs;
     this.diskSpace = diskSpace;
   }
@@ -68,6 +72,9 @@ public final class Readiness {
     }
     if (!hasMetadataLeader.getAsBoolean()) {
       problems.add("no contact with a metadata quorum");
+      if (isRejected.getAsBoolean()) {
+        problems.add("the handshake with another broker is rejected (see the log)");
+      }
     }
     if (diskSpace.level() != DiskSpace.Level.NORMAL) {
       problems.add("the disk is full (see disk.low.bytes)");

@@ -76,6 +76,12 @@ public final class KnownPeers implements PeerNetwork.PeerCheck {
   }
 
   @Override
+  public String incarnationOf(int brokerId) {
+    Registration known = registrations.get(brokerId);
+    return known == null ? "" : known.incarnation();
+  }
+
+  @Override
   public Status checkIncarnation(int brokerId, String incarnation) {
     Registration known = registrations.get(brokerId);
     if (known == null || known.incarnation().equals(incarnation)) {

@@ -66,6 +66,7 @@ final class OutgoingHandshake {
             .setMaxVersion(PROTOCOL_VERSION)
             .setNonce(ByteString.copyFrom(ClusterSecret.nonce()))
             .setKnowsNoCluster(!check.knowsCluster())
+            .setReceiverIncarnation(check.incarnationOf(brokerId))
             .setJoins(identity.joins().getAsBoolean())
             .setRegistrationIndex(identity.registrationIndex().getAsLong())
             .build();

@@ -10,6 +10,7 @@ import io.millrace.broker.common.Probe;
 import io.millrace.broker.credentials.ClusterSecret;
 import io.millrace.broker.credentials.PeerCredentials;
 import io.millrace.broker.credentials.PeerTls;
+import io.millrace.common.ErrorCode;
 import io.millrace.protocol.frame.ApiKind;
 import io.millrace.protocol.frame.Frame;
 import io.millrace.protocol.frame.FrameDecoder;
@@ -105,6 +106,7 @@ final class PeerConnection {
   private int failedAttempts;
   private final ProgressMonitor monitor = new ProgressMonitor(); // Event loop only.
   private volatile String lastFailure = "";
+  private volatile boolean rejected;
   private final Set<String> loggedFailures = new HashSet<>();
 
   private static final class InFlight {
@@ -186,6 +188,10 @@ final class PeerConnection {
 
   boolean isReady() {
     return state == State.READY;
+  }
+
+  boolean wasRejected() {
+    return rejected;
   }
 
   /** Resets the backoff and connects immediately if disconnected. */
@@ -361,6 +367,7 @@ final class PeerConnection {
 
   private void connectFailed(Throwable cause) {
     transitionTo(State.DISCONNECTED, "connect failed");
+    rejected = false;
     if (channelType == PeerChannel.PEER_CONTROL && isConnectionRefused(cause)) {
       shared.detector().refused(brokerId);
     }
@@ -384,6 +391,7 @@ final class PeerConnection {
             opened.pipeline().get(SslHandler.class),
             (kind, request, handler) -> write(opened, kind, request, null, timeoutNanos, handler),
             status -> {
+              rejected = status.code() == ErrorCode.REJECTED;
               if (status instanceof Failure error) {
                 recordFailure(error.message());
                 opened.close();
@@ -434,7 +442,11 @@ final class PeerConnection {
     long delay = backoff.nextMillis();
     // Early failures are normal when brokers start together.
     if (delay == MAX_BACKOFF_MILLIS && !reason.isEmpty() && loggedFailures.add(reason)) {
-      LOG.info("Broker {} ({}) is not reachable: {}", brokerId, channelType, reason);
+      if (rejected && channelType == PeerChannel.PEER_CONTROL) {
+        LOG.warn("The handshake with broker {} is rejected: {}", brokerId, reason);
+      } else {
+        LOG.info("Broker {} ({}) is not reachable: {}", brokerId, channelType, reason);
+      }
     }
     eventLoop.schedule(this::connect, delay, TimeUnit.MILLISECONDS);
   }

@@ -80,6 +80,11 @@ public final class PeerNetwork implements AutoCloseable {
   public interface PeerCheck {
     Status checkIncarnation(int brokerId, String incarnation);
 
+    /** Returns the incarnation with which a broker is registered, or "" if that is unknown. */
+    default String incarnationOf(int brokerId) {
+      return "";
+    }
+
     /** Returns whether the registration of any broker is known. */
     default boolean knowsCluster() {
       return true;
@@ -187,6 +192,11 @@ public final class PeerNetwork implements AutoCloseable {
   /** Returns the connected peers, in no particular order. */
   public List<Integer> connectedPeers() {
     return peers.keySet().stream().filter(this::isConnected).toList();
+  }
+
+  /** Returns whether the last handshake with some peer has failed a check of either side. */
+  public boolean hasRejectedHandshake() {
+    return peers.values().stream().anyMatch(peer -> peer.control().wasRejected());
   }
 
   /** Starts maintaining connections to a broker. Idempotent, and ignored for this broker. */

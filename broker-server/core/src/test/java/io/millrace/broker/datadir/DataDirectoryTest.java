@@ -202,8 +202,7 @@ class DataDirectoryTest {
   @Test
   void rejectsUnformattedDirectory() throws IOException {
     assertThatThrownBy(this::open)
-        .hasMessage(
-            "Data directory " + dir + " is not formatted. Run `bin/millrace broker format`");
+        .hasMessageContainingAll(dir + " is not formatted", "broker format", "--join");
     Files.createDirectories(dir);
     assertOpenRejected("Data directory " + dir + " is not formatted");
     assertThat(dir.resolve("lock")).doesNotExist();

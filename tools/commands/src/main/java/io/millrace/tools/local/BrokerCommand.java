@@ -156,7 +156,9 @@ public final class BrokerCommand extends BaseCommand {
       boolean secretCreated = secret != null && ClusterSecretFile.createIfMissing(secret);
       List<Integer> voters =
           join ? List.of() : List.copyOf(config.get(BrokerConfig.CLUSTER_BROKERS).keySet());
-      if (auto) {
+      // A cluster with a new id or a new secret cannot exist yet.
+      boolean mayExist = clusterId != null && secret != null && !secretCreated;
+      if (voters.size() == 1 ? mayExist : auto) {
         BrokerStorage.formatUndecided(disk, data, id, brokerId);
       } else {
         BrokerStorage.format(disk, data, id, brokerId, voters);

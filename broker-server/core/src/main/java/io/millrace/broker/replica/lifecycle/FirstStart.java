@@ -1,6 +1,7 @@
 package io.millrace.broker.replica.lifecycle;
 
 import io.millrace.broker.common.FatalErrorHandler;
+import io.millrace.broker.common.Scheduler;
 import io.millrace.broker.datadir.DataDirectoryException;
 import java.util.List;
 import java.util.Set;
@@ -25,11 +26,19 @@ import org.slf4j.LoggerFactory;
  * broker 3 returns with all records, and is rejected
  * </pre>
  *
+ * <p>A broker that lists only itself may be the first of a cluster that has grown. It cannot ask
+ * the others, but they keep dialing its address. So it founds a cluster only after {@link
+ * #LISTEN_MILLIS}.
+ *
  * <p>Peers say what they know in their handshakes. Thread-safe and non-blocking.
  */
 public final class FirstStart {
   private static final Logger LOG = LoggerFactory.getLogger(FirstStart.class);
 
+  /** Several rounds of a peer's attempts to connect, including a new lookup of the host name. */
+  static final long LISTEN_MILLIS = 5000;
+
+  private final int self;
   private final Set<Integer> awaited = new ConcurrentSkipListSet<>();
   private final CompletableFuture<Boolean> founds = new CompletableFuture<>();
   private final List<Integer> voters;
@@ -52,16 +61,27 @@ public final class FirstStart {
       Consumer<List<Integer>> found,
       Executor executor,
       Consumer<String> fatal) {
+    this.self = self;
     this.found = found;
     this.executor = executor;
     this.fatal = fatal;
     int count = configured.size() >= 5 ? 5 : configured.size() >= 3 ? 3 : 1;
     voters = configured.stream().sorted().limit(count).toList();
     awaited.addAll(configured);
-    if (undecided && voters.contains(self)) {
-      peerConnected(self, false);
-    } else {
+    if (!undecided || !voters.contains(self)) {
       founds.complete(false);
+    } else if (configured.size() > 1) {
+      peerConnected(self, false);
+    }
+  }
+
+  /** Begins the wait of a broker that lists only itself. Call it once the broker is listening. */
+  public void listening(Scheduler scheduler) {
+    if (!founds.isDone() && awaited.contains(self)) {
+      LOG.info(
+          "The data directory is new. Waiting {} ms for the brokers of an existing cluster",
+          LISTEN_MILLIS);
+      scheduler.schedule(LISTEN_MILLIS, () -> peerConnected(self, false));
     }
   }
 

@@ -2,6 +2,7 @@ package io.millrace.broker.replica.lifecycle;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import io.millrace.broker.cluster.ManualScheduler;
 import io.millrace.broker.datadir.DataDirectoryException;
 import java.io.IOException;
 import java.nio.file.Path;
@@ -13,6 +14,7 @@ import org.junit.jupiter.api.Test;
 
 class FirstStartTest {
   private final List<String> steps = new ArrayList<>();
+  private final ManualScheduler scheduler = new ManualScheduler();
 
   private FirstStart start(int self, boolean undecided, Integer... configured) {
     var start =
@@ -23,6 +25,7 @@ class FirstStartTest {
             voters -> steps.add("found " + voters),
             Runnable::run,
             steps::add);
+    start.listening(scheduler);
     start.whenDecided(() -> steps.add("register"));
     return start;
   }
@@ -46,8 +49,18 @@ class FirstStartTest {
   }
 
   @Test
-  void singleBrokerFoundsAtOnce() {
-    start(7, true, 7);
+  void singleBrokerJoinsIfItsClusterHasGrown() {
+    FirstStart start = start(7, true, 7);
+    scheduler.advance(FirstStart.LISTEN_MILLIS - 1);
+    start.peerConnected(8, true);
+    scheduler.advance(1);
+    assertThat(steps).containsExactly("register");
+  }
+
+  @Test
+  void singleBrokerFoundsIfNoPeerKnowsACluster() {
+    start(7, true, 7).peerConnected(8, false);
+    scheduler.advance(FirstStart.LISTEN_MILLIS);
     assertThat(steps).containsExactly("found [7]", "register");
   }
 
@@ -70,8 +83,9 @@ class FirstStartTest {
           throw new DataDirectoryException(
               "write to", Path.of("data"), new IOException("disk full"));
         };
-    new FirstStart(7, true, Set.of(7), failing, Runnable::run, steps::add)
-        .whenDecided(() -> steps.add("register"));
+    var start = new FirstStart(7, true, Set.of(7, 8), failing, Runnable::run, steps::add);
+    start.whenDecided(() -> steps.add("register"));
+    start.peerConnected(8, false);
     assertThat(steps).singleElement().asString().contains("Cannot create", "disk full");
   }
 }
