@@ -3,6 +3,7 @@ package io.millrace.broker.io;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.nio.file.Path;
+import java.util.SplittableRandom;
 import java.util.concurrent.atomic.AtomicLong;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -244,15 +245,18 @@ public final class DiskSpace {
     freeBytes = disk.usableBytes(directory);
   }
 
-  /** Writes every byte, because a sparse file would reserve nothing. */
+  /** Writes random bytes, because a file system can store zeros in next to no space. */
   private void allocateReserve() throws IOException {
     try (DiskFile file = disk.open(reserve(), true)) {
-      long size = file.size();
-      ByteBuffer zeros = ByteBuffer.allocate(CHUNK_BYTES);
+      ByteBuffer chunk = ByteBuffer.allocate(CHUNK_BYTES);
+      file.read(chunk.limit(Long.BYTES), 0);
+      long size = chunk.getLong(0) == 0 ? 0 : file.size(); // Replaces a reserve of zeros.
+      var random = new SplittableRandom(size);
       while (size < limits.reserveBytes()) {
-        zeros.clear().limit((int) Math.min(CHUNK_BYTES, limits.reserveBytes() - size));
-        int length = zeros.remaining();
-        file.write(zeros, size);
+        random.nextBytes(chunk.array());
+        chunk.clear().limit((int) Math.min(CHUNK_BYTES, limits.reserveBytes() - size));
+        int length = chunk.remaining();
+        file.write(chunk, size);
         size += length;
       }
       file.sync();

@@ -6,10 +6,12 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import io.millrace.broker.io.DiskSpace.Level;
 import io.millrace.broker.io.DiskSpace.Limits;
 import io.millrace.simulation.platform.SimulatedDisk;
+import java.io.ByteArrayOutputStream;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.zip.DeflaterOutputStream;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 
@@ -47,6 +49,15 @@ class DiskSpaceTest {
     long operations = disk.operations();
     space.check();
     assertThat(disk.operations()).as("once").isEqualTo(operations);
+  }
+
+  @Test
+  void reserveDoesNotCompress() throws IOException {
+    var compressed = new ByteArrayOutputStream();
+    try (var out = new DeflaterOutputStream(compressed)) {
+      out.write(disk.content(RESERVE));
+    }
+    assertThat(compressed.size()).isGreaterThanOrEqualTo((int) (4 * MIB));
   }
 
   @Test

@@ -63,6 +63,10 @@ public final class IndexStore implements AutoCloseable {
   @GuardedBy("this")
   private boolean closed;
 
+  /** Why RocksDB's library cannot be loaded. Another attempt would only extract it again. */
+  @GuardedBy("this")
+  private @Nullable String libraryProblem;
+
   private interface Operation<T> {
     @Nullable T run() throws IOException;
   }
@@ -234,12 +238,20 @@ public final class IndexStore implements AutoCloseable {
     }
   }
 
+  @GuardedBy("this")
   private SortedRows open(boolean erase) throws IOException {
     try {
       Class.forName("org.rocksdb.RocksDB", false, IndexStore.class.getClassLoader());
     } catch (ClassNotFoundException e) {
       LOG.info("RocksDB is not on the class path, so the queue index is kept on the heap");
       return new SortedRows.OnHeap();
+    }
+    if (libraryProblem == null) {
+      libraryProblem = RocksRows.loadLibrary(requireNonNull(directory.getParent()));
+    }
+    if (libraryProblem != null) {
+      // Not an IOException of the database, which would be answered by erasing it.
+      throw new UncheckedIOException(new IOException(libraryProblem));
     }
     return new RocksRows(directory, memoryBytes, erase);
   }

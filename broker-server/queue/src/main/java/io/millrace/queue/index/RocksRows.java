@@ -1,12 +1,11 @@
 package io.millrace.queue.index;
 
-import static java.util.Objects.requireNonNull;
-
 import java.io.IOException;
 import java.nio.file.Path;
 import java.util.ArrayDeque;
 import java.util.Deque;
 import java.util.function.Predicate;
+import org.jspecify.annotations.Nullable;
 import org.rocksdb.AbstractNativeReference;
 import org.rocksdb.BlockBasedTableConfig;
 import org.rocksdb.BloomFilter;
@@ -48,15 +47,8 @@ final class RocksRows implements SortedRows {
     }
   }
 
-  private void open(Path directory, long bufferBytes, boolean erase)
-      throws RocksDBException, IOException {
-    // By default, RocksDB extracts its library to a new temporary file, which a crash would leak.
-    NativeLibraryLoader.getInstance()
-        .loadLibrary(
-            System.getenv()
-                .getOrDefault(
-                    "ROCKSDB_SHAREDLIB_DIR", requireNonNull(directory.getParent()).toString()));
-    RocksDB.loadLibrary();
+  private void open(Path directory, long bufferBytes, boolean erase) throws RocksDBException {
+
     // Partitioned indexes and filters are cached in small pieces, so that they fit at any size.
     BlockBasedTableConfig tables =
         new BlockBasedTableConfig()
@@ -80,6 +72,22 @@ final class RocksRows implements SortedRows {
       RocksDB.destroyDB(directory.toString(), options);
     }
     database = own(RocksDB.open(options, directory.toString()));
+  }
+
+  /** Loads the native library, and returns why that has failed, or null. */
+  static @Nullable String loadLibrary(Path dataDirectory) throws IOException {
+    // By default, RocksDB extracts its library to a new temporary file, which a crash would leak.
+    String directory =
+        System.getenv().getOrDefault("ROCKSDB_SHAREDLIB_DIR", dataDirectory.toString());
+    try {
+      NativeLibraryLoader.getInstance().loadLibrary(directory);
+      RocksDB.loadLibrary();
+      return null;
+    } catch (LinkageError | RuntimeException e) {
+      return ("delays, TTLs, key order and deduplication need the native library of RocksDB, which cannot be loaded from %s (%s);"
+              + " if that is mounted noexec, set ROCKSDB_SHAREDLIB_DIR to another directory and restart the broker")
+          .formatted(directory, e);
+    }
   }
 
   private <T extends AbstractNativeReference> T own(T resource) {
