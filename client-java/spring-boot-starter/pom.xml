@@ -46,6 +46,12 @@
       <version>${spring-boot3.version}</version>
       <scope>provided</scope>
     </dependency>
+    <dependency>
+      <groupId>org.springframework</groupId>
+      <artifactId>spring-tx</artifactId>
+      <version>6.2.19</version> <!-- That of spring-boot3.version. -->
+      <scope>provided</scope>
+    </dependency>
     <!-- Spring Boot 4 has moved the health classes here. -->
     <dependency>
       <groupId>org.springframework.boot</groupId>

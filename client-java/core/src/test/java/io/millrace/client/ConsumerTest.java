@@ -113,6 +113,42 @@ class ConsumerTest extends ConsumerFixture {
   }
 
   @Test
+  void recordsThatALoopHasNotReachedAreReturnedAgain() {
+    produce("one", 0, 0, 10);
+    Consumer<byte[], byte[]> consumer = client.consumer(config("one").build());
+    for (int reached = 1; reached <= 10; reached++) {
+      assertThat(pollUnread(consumer).iterator().next().offset()).isEqualTo(reached - 1);
+      consumer.commit(Duration.ofMinutes(3));
+      assertThat(committed("one", 0)).isEqualTo(reached);
+    }
+  }
+
+  @Test
+  void commitInsideALoopRepeatsNothingAndASeekDropsTheRest() {
+    produce("one", 0, 0, 10);
+    Consumer<byte[], byte[]> consumer = client.consumer(config("one").build());
+    while (seen.size() < 10) {
+      for (var record : pollUnread(consumer)) {
+        see(record);
+        consumer.commit(Duration.ofMinutes(3));
+      }
+    }
+    assertThat(seen).isEqualTo(numbers(0, 10));
+    assertThat(consumer.poll(Duration.ZERO)).isEmpty();
+
+    for (long offset : List.of(2L, 7L)) {
+      consumer.seek(new TopicPartition("one", 0), offset);
+      assertThat(pollUnread(consumer).get(0).offset()).isEqualTo(offset);
+    }
+  }
+
+  private static List<ConsumerRecord<byte[], byte[]>> pollUnread(
+      Consumer<byte[], byte[]> consumer) {
+    return await()
+        .until(() -> consumer.poll(Duration.ofMillis(100)), records -> !records.isEmpty());
+  }
+
+  @Test
   void lastPollIsRedeliveredAfterClose() {
     produce("one", 0, 0, 5);
     Consumer<byte[], byte[]> consumer = client.consumer(config("one").build());

@@ -3,11 +3,8 @@ package io.millrace.jdbc;
 import io.micrometer.core.instrument.FunctionCounter;
 import io.micrometer.core.instrument.Gauge;
 import io.micrometer.core.instrument.MeterRegistry;
-import java.sql.SQLException;
 import java.util.Objects;
 import java.util.function.ToDoubleFunction;
-import org.slf4j.Logger;
-import org.slf4j.LoggerFactory;
 
 /**
  * Publishes metrics named {@code millrace.jdbc.*} to a Micrometer registry. Only this class needs
@@ -16,7 +13,6 @@ import org.slf4j.LoggerFactory;
  */
 public final class JdbcMetrics {
 
-  private static final Logger LOG = LoggerFactory.getLogger(JdbcMetrics.class);
   private static final String PREFIX = "millrace.jdbc.";
 
   private final MeterRegistry registry;
@@ -27,12 +23,14 @@ public final class JdbcMetrics {
 
   /**
    * Publishes {@link Outbox#backlog}. The gauges query the table, so they also work when no relay
-   * is running. They are NaN while the database is unreachable.
+   * is running. They delay a scrape by at most half a second, and are NaN while the database is
+   * unreachable.
    */
   public void monitor(Outbox outbox, String name) {
-    gauge("outbox.backlog.rows", name, outbox, Outbox.Backlog::rows);
-    gauge("outbox.failed.rows", name, outbox, Outbox.Backlog::failedRows);
-    gauge("outbox.age.seconds", name, outbox, backlog -> backlog.age().toMillis() / 1000.0);
+    var reader = new BacklogReader(outbox::backlog);
+    gauge("outbox.backlog.rows", name, reader, Outbox.Backlog::rows);
+    gauge("outbox.failed.rows", name, reader, Outbox.Backlog::failedRows);
+    gauge("outbox.age.seconds", name, reader, backlog -> backlog.age().toMillis() / 1000.0);
   }
 
   /** Publishes {@link IdempotentHandler#duplicates}. */
@@ -50,16 +48,9 @@ public final class JdbcMetrics {
   }
 
   private void gauge(
-      String meter, String name, Outbox outbox, ToDoubleFunction<Outbox.Backlog> value) {
-    Gauge.builder(PREFIX + meter, () -> read(outbox, value)).tag("name", name).register(registry);
-  }
-
-  private static double read(Outbox outbox, ToDoubleFunction<Outbox.Backlog> value) {
-    try {
-      return value.applyAsDouble(outbox.backlog());
-    } catch (SQLException e) {
-      LOG.warn("Cannot read the outbox backlog: {}", e.toString());
-      return Double.NaN;
-    }
+      String meter, String name, BacklogReader reader, ToDoubleFunction<Outbox.Backlog> value) {
+    Gauge.builder(PREFIX + meter, () -> reader.read().map(value::applyAsDouble).orElse(Double.NaN))
+        .tag("name", name)
+        .register(registry);
   }
 }

@@ -21,16 +21,23 @@ import java.util.concurrent.CompletionStage;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.function.Function;
 import org.jspecify.annotations.Nullable;
+import org.springframework.aop.framework.Advised;
 import org.springframework.aop.support.AopUtils;
 import org.springframework.core.KotlinDetector;
 import org.springframework.core.ResolvableType;
 import org.springframework.core.annotation.MergedAnnotations;
 import org.springframework.core.annotation.MergedAnnotations.SearchStrategy;
 import org.springframework.scheduling.annotation.Async;
+import org.springframework.util.ClassUtils;
 import org.springframework.util.ReflectionUtils;
 
 /** An annotated method with a valid signature. Calls pass through the bean's proxy, if any. */
 final class ListenerMethod {
+
+  private static final boolean HAS_SPRING_TX =
+      ClassUtils.isPresent(
+          "org.springframework.transaction.interceptor.TransactionInterceptor",
+          ListenerMethod.class.getClassLoader());
 
   private final Object bean;
   private final Method method;
@@ -69,6 +76,9 @@ final class ListenerMethod {
     // A proxy cannot override a final method, which would run on the proxy's own null fields.
     if (AopUtils.isCglibProxy(bean) && Modifier.isFinal(method.getModifiers())) {
       throw new IllegalArgumentException("a listener of a proxied bean must not be final");
+    }
+    if (HAS_SPRING_TX && bean instanceof Advised proxy) {
+      RollbackCheck.check(proxy, declared, target);
     }
     ResolvableType type = ResolvableType.forMethodParameter(declared, 0, target);
     ResolvableType element = type.as(Iterable.class).getGeneric();

@@ -22,10 +22,12 @@ import java.util.List;
  * }
  * }</pre>
  *
- * <p>By default, each poll acknowledges the records of the previous one; see {@link AckMode}. A
- * record that cannot be deserialized is not returned. The {@link FailurePolicy} applies to it as to
- * the failure of a handler. Later polls make its retries, and meanwhile return the records of other
- * keys. The application handles all other failures itself.
+ * <p>By default, each poll acknowledges the records of the previous one; see {@link AckMode}. If a
+ * loop over them has ended early, the records that it never reached are returned again instead.
+ *
+ * <p>A record that cannot be deserialized is not returned. The {@link FailurePolicy} applies to it
+ * as to the failure of a handler. Later polls make its retries, and meanwhile return the records of
+ * other keys. The application handles all other failures itself.
  *
  * <p>Only one thread at a time may call {@link #poll} or {@link #commit}. All other methods are
  * thread-safe.

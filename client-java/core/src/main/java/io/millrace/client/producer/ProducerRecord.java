@@ -13,8 +13,7 @@ import java.util.Objects;
 import org.jspecify.annotations.Nullable;
 
 /**
- * A record to send. Do not modify a {@code byte[]} key or value, or the headers, until the send
- * completes: the producer cannot copy them before it knows the topic's partitions.
+ * A record to send. A producer has copied its key, value and headers when {@code send} returns.
  *
  * <p>Java infers the key type {@code Object} for {@code of(topic, value).withMessageId(id)}. So
  * that a {@code Producer<String, String>} accepts that record, it takes any supertype of its key

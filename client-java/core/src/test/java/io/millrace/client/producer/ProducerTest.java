@@ -279,6 +279,16 @@ class ProducerTest {
   }
 
   @Test
+  void copiesARecordThatWaitsForItsTopic() {
+    byte[] reused = bytes("a");
+    var sent = client.producer().send(ProducerRecord.of("later", reused));
+    reused[0] = 'b';
+    cluster.createTopic("later", 1);
+    get(sent);
+    assertThat(cluster.values("later", 0)).containsExactly("a");
+  }
+
+  @Test
   void acceptsAChainedRecordWithoutAKey() {
     get(client.producer().send(ProducerRecord.of("t", bytes("v")).withPartition(1)));
     assertThat(cluster.values("t", 1)).containsExactly("v");

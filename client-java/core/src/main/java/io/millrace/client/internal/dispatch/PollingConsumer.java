@@ -16,6 +16,7 @@ import io.millrace.client.internal.util.Ticks;
 import java.time.Duration;
 import java.util.ArrayDeque;
 import java.util.ArrayList;
+import java.util.Iterator;
 import java.util.List;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;
@@ -43,6 +44,9 @@ public final class PollingConsumer<K, V> extends AbstractGroupMember<K, V>
   /** The records of the last poll. The next poll acknowledges them, except in MANUAL mode. */
   private final List<PendingRecord> lastPoll = source.lastPoll;
 
+  /** What the application got for them. Both lists end with the records that it has not reached. */
+  private PolledRecords<ConsumerRecord<K, V>> lastResult = new PolledRecords<>(List.of());
+
   public PollingConsumer(
       ClientContext context,
       ConsumerConfig config,
@@ -59,8 +63,12 @@ public final class PollingConsumer<K, V> extends AbstractGroupMember<K, V>
           "another thread is polling; use one Consumer per thread, or a Subscription with workers");
     }
     try {
-      lock.run(this::finishLastPoll);
-      return pollUntil(Ticks.now() + timeoutNanos);
+      List<ConsumerRecord<K, V>> unreached = lock.get(this::takeUnreached);
+      var result =
+          new PolledRecords<>(
+              unreached.isEmpty() ? pollUntil(Ticks.now() + timeoutNanos) : unreached);
+      lock.run(() -> lastResult = result);
+      return result;
     } catch (InterruptedException e) {
       Thread.currentThread().interrupt();
       return List.of();
@@ -96,15 +104,44 @@ public final class PollingConsumer<K, V> extends AbstractGroupMember<K, V>
     session.fetcher().wakeup();
   }
 
-  private void finishLastPoll() {
+  /**
+   * Finishes the records of the last poll that the application has reached, and returns the rest.
+   */
+  private List<ConsumerRecord<K, V>> finishLastPoll() {
     session.checkOpen();
+    List<ConsumerRecord<K, V>> unreached =
+        config.ackMode() == AckMode.AT_LEAST_ONCE && !lastPoll.isEmpty()
+            ? lastResult.unreached()
+            : List.of();
+    List<PendingRecord> reached = lastPoll.subList(0, lastPoll.size() - unreached.size());
     if (config.ackMode() == AckMode.MANUAL) {
-      lastPoll.forEach(PendingRecord::awaitAck);
+      reached.forEach(PendingRecord::awaitAck);
     } else {
-      session.counters().handled += lastPoll.size();
-      session.acknowledge(lastPoll);
+      session.counters().handled += reached.size();
+      session.acknowledge(reached);
     }
-    lastPoll.clear();
+    reached.clear();
+    return unreached;
+  }
+
+  /**
+   * Returns the unreached records again, unless a seek or a rebalance has replaced their partition.
+   */
+  private List<ConsumerRecord<K, V>> takeUnreached() {
+    List<ConsumerRecord<K, V>> again = new ArrayList<>();
+    List<ConsumerRecord<K, V>> unreached = finishLastPoll();
+    Iterator<PendingRecord> pending = lastPoll.iterator();
+    for (ConsumerRecord<K, V> record : unreached) {
+      PendingRecord next = pending.next();
+      if (next.partition().isActive()) {
+        again.add(record);
+      } else {
+        session.abandon(next);
+        pending.remove();
+      }
+    }
+    lastResult = new PolledRecords<>(List.of());
+    return again;
   }
 
   @Override

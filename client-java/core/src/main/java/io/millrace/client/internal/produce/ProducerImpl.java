@@ -37,6 +37,9 @@ public final class ProducerImpl<K, V> implements Producer<K, V> {
   /** A send that has waited this long for space ends the linger of the batches that hold it. */
   private static final long END_LINGER_MILLIS = 100;
 
+  /** How long a producer that is still open delays the exit of the JVM. */
+  private static final long EXIT_FLUSH_MILLIS = 5000;
+
   private final ClientContext context;
   private final ProducerConfig config;
   private final MemoryBudget budget;
@@ -46,6 +49,7 @@ public final class ProducerImpl<K, V> implements Producer<K, V> {
   private final Consumer<Producer<K, V>> onClose;
   private final CountDownLatch closeDone = new CountDownLatch(1);
   private final AtomicBoolean closing = new AtomicBoolean();
+  private final Thread exitHook;
 
   public ProducerImpl(
       ClientContext context,
@@ -65,6 +69,35 @@ public final class ProducerImpl<K, V> implements Producer<K, V> {
     this.sender = new Sender(context, config, budget, routes, name);
 
     sender.start();
+    exitHook = new Thread(this::flushAtExit, name + "-exit");
+    unlessExiting(() -> Runtime.getRuntime().addShutdownHook(exitHook));
+  }
+
+  /**
+   * Only flushes, because the application's own hooks run at the same time and may still send or
+   * close. It prints its report, because the logging framework may be gone, or never have existed.
+   */
+  @SuppressWarnings("SystemOut")
+  private void flushAtExit() {
+    try {
+      awaitFlush(EXIT_FLUSH_MILLIS);
+    } catch (InterruptedException e) {
+      Thread.currentThread().interrupt();
+    }
+    sender.failures.logCounts();
+    if (budget.used() > 0) {
+      System.err.printf(
+          "millrace: the JVM is exiting, and about %d bytes of records for %s are unacknowledged and may be lost; close the client before the exit%n",
+          budget.used(), sender.routes.keySet());
+    }
+  }
+
+  private static void unlessExiting(Runnable changeHooks) {
+    try {
+      changeHooks.run();
+    } catch (IllegalStateException exiting) {
+      // The hooks have started, and the caller is probably one of them.
+    }
   }
 
   @Override
@@ -214,6 +247,7 @@ public final class ProducerImpl<K, V> implements Producer<K, V> {
       interrupted = true;
     }
     sender.failures.logCounts();
+    unlessExiting(() -> Runtime.getRuntime().removeShutdownHook(exitHook));
     closeDone.countDown();
     onClose.accept(this);
     if (interrupted) {

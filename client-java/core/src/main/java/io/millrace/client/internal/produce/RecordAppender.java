@@ -17,6 +17,7 @@ import io.millrace.client.producer.ProducerConfig;
 import io.millrace.client.producer.ProducerRecord;
 import io.millrace.client.producer.RecordMetadata;
 import io.millrace.common.ErrorCode;
+import io.millrace.common.Header;
 import io.millrace.common.MillraceException;
 import io.millrace.common.Outcome;
 import io.millrace.common.QueueHeaders;
@@ -158,11 +159,28 @@ final class RecordAppender {
     if (!budget.tryReserve(memory)) {
       throw bufferFull();
     }
-    if (route.enqueue(new TopicRoute.Waiting(record, future, memory, Ticks.now()))) {
+    if (route.enqueue(new TopicRoute.Waiting(copyOf(record), future, memory, Ticks.now()))) {
       return true;
     }
     budget.release(memory);
     return false;
+  }
+
+  /** The application may fill its arrays again as soon as {@code send} has returned. */
+  private static ProducerRecord<byte[], byte[]> copyOf(ProducerRecord<byte[], byte[]> record) {
+    return new ProducerRecord<>(
+        record.topic(),
+        record.partition(),
+        copyOf(record.key()),
+        copyOf(record.value()),
+        record.headers().stream()
+            .map(each -> new Header(each.key(), copyOf(each.value())))
+            .toList(),
+        record.timestampMillis());
+  }
+
+  private static byte @Nullable [] copyOf(byte @Nullable [] bytes) {
+    return bytes == null ? null : bytes.clone();
   }
 
   /** Appends a record that was waiting for metadata. The sender holds the route's lock. */
