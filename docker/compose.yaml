@@ -11,6 +11,8 @@
 name: millrace
 
 x-environment: &environment
+  # There are no logins, so the ports are published only on loopback.
+  MILLRACE_CFG_AUTH_ALLOW_ANONYMOUS_REMOTE: "true"
   MILLRACE_CFG_CLUSTER_ID: millrace
   MILLRACE_CFG_CLUSTER_BROKERS: 1@broker-1:19800,2@broker-2:19800,3@broker-3:19800
   MILLRACE_JAVA_OPTIONS: -Xmx512m

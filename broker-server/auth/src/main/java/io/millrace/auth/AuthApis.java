@@ -29,6 +29,8 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import org.jspecify.annotations.Nullable;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
 
 /**
  * Handles the requests of {@code auth.proto}. Users can be managed while authentication is still
@@ -41,6 +43,8 @@ public record AuthApis(
     Authenticator authenticator,
     Authorizer authorizer,
     PeerClient peers) {
+
+  private static final Logger LOG = LoggerFactory.getLogger(AuthApis.class);
 
   /** How long a change waits for a lagging broker. */
   private static final long PROPAGATION_MILLIS = 5000;
@@ -86,6 +90,10 @@ public record AuthApis(
     Session session = authenticator.session(connection);
     Principal caller = session.principal();
     authorizer.audit(caller, "to " + UserChanges.describe(change));
+    if (!authorizer.enabled()) {
+      LOG.warn(
+          "The request to {} has no effect until auth.enabled=true", UserChanges.describe(change));
+    }
     boolean own = caller != null && caller.name().equals(change.getUser());
     if (own) {
       session.ownChanges.incrementAndGet();
@@ -161,6 +169,10 @@ public record AuthApis(
             .addUsersBuilder()
             .setName(user.getName())
             .setHasPassword(user.getCredentials().getScramCount() > 0)
+            .addAllSalts(
+                user.getCredentials().getScramList().stream()
+                    .map(each -> each.toBuilder().clearStoredKey().clearServerKey().build())
+                    .toList())
             .addAllAcls(user.getAclsList());
       }
     }

@@ -18,6 +18,7 @@ import java.security.MessageDigest;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.function.Function;
 import java.util.function.LongSupplier;
 import java.util.function.Predicate;
 import org.jspecify.annotations.Nullable;
@@ -69,7 +70,19 @@ public final class Authenticator {
         directory.current().byName().getOrDefault(name, UserImage.getDefaultInstance());
     List<ScramCredential> stored = user.getCredentials().getScramList();
     String mechanism = stored.isEmpty() ? Scram.SHA_256 : stored.get(0).getMechanism();
-    return loginWithProof(name, address, mechanism, credential -> matches(password, credential));
+    return login(
+        name,
+        address,
+        mechanism,
+        credential -> matches(password, credential),
+        users -> fingerprint(users, password));
+  }
+
+  /** Identifies a wrong password without keeping it. */
+  private static Object fingerprint(Users users, char[] password) {
+    byte[] secret = users.nonces().get(0).toByteArray();
+    byte[] bytes = String.valueOf(password).getBytes(StandardCharsets.UTF_8);
+    return ByteString.copyFrom(ScramFunctions.hmac(ScramMechanism.SCRAM_SHA_256, secret, bytes));
   }
 
   private static boolean matches(char[] password, ScramCredential stored) {
@@ -99,8 +112,39 @@ public final class Authenticator {
     return credential(usersFor(name), name, mechanism);
   }
 
+  /**
+   * Checks a SCRAM proof. Clients retry a password that has been replaced, and must not lock out
+   * those that have the new one. A proof does not show whether a password is repeated, so it is
+   * compared with the user's previous credentials.
+   */
   Principal loginWithProof(
       String name, InetAddress address, String mechanism, Predicate<ScramCredential> proof) {
+    return login(
+        name,
+        address,
+        mechanism,
+        proof,
+        users ->
+            users
+                .byName()
+                .getOrDefault(name, UserImage.getDefaultInstance())
+                .getPreviousList()
+                .stream()
+                .filter(old -> old.getMechanism().equals(mechanism) && proof.test(old))
+                .<Object>map(ScramCredential::getStoredKey)
+                .findAny()
+                .orElseGet(Object::new));
+  }
+
+  /**
+   * @param guess identifies a wrong password for the {@link LoginLimiter}
+   */
+  private Principal login(
+      String name,
+      InetAddress address,
+      String mechanism,
+      Predicate<ScramCredential> proof,
+      Function<Users, Object> guess) {
     if (name.length() > UserChanges.MAX_NAME_CHARS) {
       throw new RejectedException(
           ErrorCode.UNAUTHENTICATED,
@@ -113,7 +157,7 @@ public final class Authenticator {
           name, address, "too many logins with a wrong user name or password; wait a minute");
     }
     if (!proof.test(credential(users, name, mechanism))) {
-      limiter.recordFailure(address, name);
+      limiter.recordFailure(address, name, guess.apply(users));
       throw deny(name, address, "wrong user name or password");
     }
     return new Principal(name, address, requireNonNull(users.byName().get(name)).getLoginVersion());

@@ -2,10 +2,12 @@ package io.millrace.auth;
 
 import com.google.errorprone.annotations.concurrent.GuardedBy;
 import java.net.InetAddress;
+import java.util.HashSet;
 import java.util.Iterator;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.Set;
 import java.util.function.LongSupplier;
 import org.jspecify.annotations.Nullable;
 
@@ -24,7 +26,8 @@ final class LoginLimiter {
   /** A null user stands for all users. */
   private record Key(InetAddress address, @Nullable String user) {}
 
-  private record Count(long sinceMillis, int failures) {}
+  /** Has one element for each failure; see {@link #recordFailure}. */
+  private record Count(long sinceMillis, Set<Object> guesses) {}
 
   private final int maxFailures;
   private final LongSupplier clockMillis;
@@ -40,21 +43,23 @@ final class LoginLimiter {
 
   synchronized boolean isBlocked(InetAddress address, String user) {
     expire();
-    return count(new Key(address, user)).failures >= maxFailures
-        || count(new Key(address, null)).failures >= maxFailures * USERS_PER_ADDRESS;
+    return count(new Key(address, user)).guesses.size() >= maxFailures
+        || count(new Key(address, null)).guesses.size() >= maxFailures * USERS_PER_ADDRESS;
   }
 
-  synchronized void recordFailure(InetAddress address, String user) {
+  /** Counts a wrong password. Equal guesses count once, because a repetition reveals nothing. */
+  synchronized void recordFailure(InetAddress address, String user, Object guess) {
     expire();
     for (Key key : List.of(new Key(address, user), new Key(address, null))) {
       Count count = count(key);
-      counts.put(key, new Count(count.sinceMillis, count.failures + 1));
+      count.guesses.add(List.of(user, guess));
+      counts.put(key, count);
     }
   }
 
   @GuardedBy("this")
   private Count count(Key key) {
-    return counts.getOrDefault(key, new Count(clockMillis.getAsLong(), 0));
+    return counts.getOrDefault(key, new Count(clockMillis.getAsLong(), new HashSet<>()));
   }
 
   @GuardedBy("this")

@@ -19,7 +19,9 @@ import io.millrace.common.ErrorCode;
 import io.millrace.protocol.message.AclEntry;
 import io.millrace.protocol.message.AclOperation;
 import io.millrace.protocol.message.AclResource;
+import io.millrace.protocol.message.ScramCredential;
 import io.millrace.protocol.message.UserChange;
+import io.millrace.protocol.message.UserCredentials;
 import java.util.ArrayList;
 import java.util.Collections;
 import java.util.LinkedHashSet;
@@ -29,6 +31,7 @@ import java.util.Optional;
 import java.util.Set;
 import java.util.SortedMap;
 import java.util.TreeMap;
+import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -47,6 +50,9 @@ public record Users(SortedMap<String, UserImage> byName, List<ByteString> nonces
 
   /** The heap usage of a user or an ACL, in addition to its serialized size. */
   private static final int OBJECT_BYTES = 100;
+
+  /** Three passwords, in both mechanisms. */
+  private static final int MAX_PREVIOUS = 6;
 
   private static final AclEntry CLUSTER_ADMIN =
       AclEntry.newBuilder()
@@ -160,7 +166,7 @@ public record Users(SortedMap<String, UserImage> byName, List<ByteString> nonces
     }
     switch (change.getChangeCase()) {
       case CREATE -> next.setCredentials(change.getCreate()).setLoginVersion(nonce);
-      case SET_PASSWORD -> next.setCredentials(change.getSetPassword()).setLoginVersion(nonce);
+      case SET_PASSWORD -> setPassword(next, change.getSetPassword()).setLoginVersion(nonce);
       case GRANT -> acls.addAll(change.getGrant().getEntriesList());
       case REVOKE -> {
         if (!acls.containsAll(change.getRevoke().getEntriesList())) {
@@ -175,6 +181,21 @@ public record Users(SortedMap<String, UserImage> byName, List<ByteString> nonces
       case CHANGE_NOT_SET -> throw new RejectedException("the change is empty");
     }
     return next.clearAcls().addAllAcls(acls).build();
+  }
+
+  private static UserImage.Builder setPassword(UserImage.Builder user, UserCredentials current) {
+    List<ScramCredential> previous =
+        Stream.concat(
+                user.getCredentials().getScramList().stream(), user.getPreviousList().stream())
+            .filter(
+                old ->
+                    current.getScramList().stream()
+                        .anyMatch(each -> each.getSalt().equals(old.getSalt())))
+            .filter(old -> !current.getScramList().contains(old))
+            .distinct()
+            .limit(MAX_PREVIOUS)
+            .toList();
+    return user.setCredentials(current).clearPrevious().addAllPrevious(previous);
   }
 
   @Override

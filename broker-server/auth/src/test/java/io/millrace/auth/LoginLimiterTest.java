@@ -15,7 +15,7 @@ class LoginLimiterTest {
 
   @Test
   void blocksOneUserAtOneAddressForAMinute() throws IOException {
-    limiter.recordFailure(attacker, "alice");
+    limiter.recordFailure(attacker, "alice", new Object());
     clock.set(LoginLimiter.WINDOW_MILLIS - 1);
     assertThat(limiter.isBlocked(attacker, "alice")).isTrue();
     assertThat(limiter.isBlocked(attacker, "bob")).isFalse();
@@ -28,8 +28,18 @@ class LoginLimiterTest {
   void blocksAnAddressThatTriesManyUsers() {
     for (int i = 0; i < LoginLimiter.USERS_PER_ADDRESS; i++) {
       assertThat(limiter.isBlocked(attacker, "alice")).isFalse();
-      limiter.recordFailure(attacker, "user" + i);
+      limiter.recordFailure(attacker, "user" + i, new Object());
     }
     assertThat(limiter.isBlocked(attacker, "alice")).isTrue();
+  }
+
+  @Test
+  void aRepeatedGuessCountsOnce() {
+    var twoFailures = new LoginLimiter(2, clock::get);
+    twoFailures.recordFailure(attacker, "alice", "old");
+    twoFailures.recordFailure(attacker, "alice", "old");
+    assertThat(twoFailures.isBlocked(attacker, "alice")).isFalse();
+    twoFailures.recordFailure(attacker, "alice", "other");
+    assertThat(twoFailures.isBlocked(attacker, "alice")).isTrue();
   }
 }

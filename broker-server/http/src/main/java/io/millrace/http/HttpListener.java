@@ -22,6 +22,7 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
+import java.util.Set;
 import org.jspecify.annotations.Nullable;
 
 /** Connects the HTTP routes to a broker. */
@@ -92,7 +93,12 @@ public final class HttpListener implements Extension {
     console =
         new WebConsole(broker, login, auth.authorizer().enabled() || isLocal(broker.config()));
     AllowedHosts hosts = allowedHosts(broker.config());
-    server = new HttpServer(broker.executors(), monitoring, console, hosts, broker.tls());
+    // Only the loopback address protects the names in the metrics then, and DNS rebinding defeats
+    // that.
+    boolean unprotected = !auth.authorizer().enabled() && !broker.config().get(LISTEN).isExposed();
+    Set<String> checkedPaths = unprotected ? Set.of("/metrics") : Set.of();
+    server =
+        new HttpServer(broker.executors(), monitoring, checkedPaths, console, hosts, broker.tls());
     broker.listening(LISTEN, server.start(broker.config().get(LISTEN)));
   }
 

@@ -38,10 +38,25 @@ public final class Scram {
    *     changes it
    */
   public static UserCredentials credentials(char[] password) {
+    return credentials(password, List.of());
+  }
+
+  /**
+   * Like {@link #credentials(char[])}, but keeps the salts of the credentials that these replace.
+   * Only with the same salt can a broker tell a client that still has the old password from a
+   * guesser.
+   */
+  public static UserCredentials credentials(char[] password, List<ScramCredential> replaced) {
     UserCredentials.Builder credentials = UserCredentials.newBuilder();
     for (String mechanism : MECHANISMS) {
-      credentials.addScram(
-          derive(mechanism, password, ScramFunctions.salt(SALT_BYTES, RANDOM), ITERATIONS));
+      byte[] salt =
+          replaced.stream()
+              .filter(
+                  old -> old.getMechanism().equals(mechanism) && old.getSalt().size() == SALT_BYTES)
+              .map(old -> old.getSalt().toByteArray())
+              .findAny()
+              .orElseGet(() -> ScramFunctions.salt(SALT_BYTES, RANDOM));
+      credentials.addScram(derive(mechanism, password, salt, ITERATIONS));
     }
     checkNormalized(password);
     return credentials.build();

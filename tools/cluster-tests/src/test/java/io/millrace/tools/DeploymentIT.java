@@ -107,6 +107,13 @@ class DeploymentIT {
             .formatted(prefix));
   }
 
+  @Test
+  void containerNeedsLoginsOrAnOptOut() throws Exception {
+    assertThat(start("TMPDIR=$PWD exec start-broker \"$ROOT\"/docker/broker.properties").waitFor())
+        .isOne();
+    assertThat(output()).contains("MILLRACE_CFG_AUTH_ALLOW_ANONYMOUS_REMOTE");
+  }
+
   /** Container N is the address 127.0.1.N, and its forwarded ports are bound where Docker would. */
   @Test
   @Tag("faults")
@@ -150,6 +157,7 @@ class DeploymentIT {
         cd %1$d
         export TMPDIR=$PWD BROKER_ID=%1$d BROKER_HOST=127.0.1.%1$d MILLRACE_CFG_CLUSTER_ID=mill
         export MILLRACE_CFG_CLUSTER_BROKERS=1@127.0.1.1:%2$d0,2@127.0.1.2:%2$d0,3@127.0.1.3:%2$d0
+        export MILLRACE_CFG_AUTH_ALLOW_ANONYMOUS_REMOTE=true
         export MILLRACE_CFG_FORWARDED_{LISTEN,ADVERTISED}=127.0.0.1:%2$d%1$d
         exec start-broker ../broker.properties
         """

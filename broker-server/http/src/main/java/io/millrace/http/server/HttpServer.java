@@ -31,6 +31,7 @@ import java.nio.charset.StandardCharsets;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
+import java.util.Set;
 import java.util.concurrent.Future;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Function;
@@ -55,6 +56,7 @@ public final class HttpServer implements AutoCloseable {
   private static final int MAX_REQUEST_LINE_BYTES = 16 * 1024;
 
   private final Map<String, Route> monitoring;
+  private final Set<String> checkedPaths;
   private final Route console;
   private final AllowedHosts consoleHosts;
   private final Workers monitoringWorkers;
@@ -70,16 +72,19 @@ public final class HttpServer implements AutoCloseable {
    *
    * @param monitoring routes by exact path. They accept any Host header, because scrapers and load
    *     balancers use names that the broker does not know.
+   * @param checkedPaths the monitoring routes that accept only the hosts of the console after all
    * @param console the route for all other paths
    * @param tls makes the server accept only HTTPS; null for plain HTTP
    */
   public HttpServer(
       BrokerExecutors executors,
       Map<String, Route> monitoring,
+      Set<String> checkedPaths,
       Route console,
       AllowedHosts consoleHosts,
       @Nullable ServerTls tls) {
     this.monitoring = Map.copyOf(monitoring);
+    this.checkedPaths = checkedPaths;
     this.console = console;
     this.consoleHosts = consoleHosts;
     this.tls = tls;
@@ -115,10 +120,12 @@ public final class HttpServer implements AutoCloseable {
       Function<Response, ChannelFuture> sender) {
     Request request = Request.parse(raw, body, credentials);
     Route route = monitoring.get(request.path());
+    if (route == null || checkedPaths.contains(request.path())) {
+      consoleHosts.check(raw);
+    }
     if (route != null) {
       monitoringWorkers.submit(route, request, sender);
     } else {
-      consoleHosts.check(raw);
       consoleWorkers.submit(console, request, sender);
     }
   }

@@ -15,6 +15,7 @@ import java.net.Socket;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
+import java.util.Set;
 import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.atomic.AtomicInteger;
@@ -40,7 +41,12 @@ class HttpServerTest {
   private HttpServer newServer() {
     return new HttpServer(
         new BrokerExecutors(1, new FatalErrorHandler(fatalErrors::add)),
-        Map.of("/health", request -> Response.text(200, "live")),
+        Map.of(
+            "/health",
+            request -> Response.text(200, "live"),
+            "/metrics",
+            request -> Response.text(200, "names")),
+        Set.of("/metrics"),
         this::console,
         new AllowedHosts(List.of("ops.example")),
         null);
@@ -212,5 +218,12 @@ class HttpServerTest {
       assertThatThrownBy(() -> second.start(new HostPort("127.0.0.1", address.getPort())))
           .hasMessageContainingAll("127.0.0.1:" + address.getPort(), "http.listen");
     }
+  }
+
+  @Test
+  void onlyTheChosenMonitoringRoutesCheckTheHost() throws IOException {
+    assertStatus(403, get("/metrics", "other.example"));
+    assertStatus(200, get("/metrics", "ops.example"));
+    assertStatus(200, get("/health", "other.example"));
   }
 }

@@ -15,6 +15,8 @@ import io.millrace.broker.config.HostPort;
 import io.millrace.broker.datadir.DataLayout;
 import io.millrace.broker.io.LocalDisk;
 import io.millrace.broker.net.RawClient;
+import io.millrace.client.ClientConfig;
+import io.millrace.client.MillraceClient;
 import io.millrace.common.ErrorCode;
 import io.millrace.embedded.ClusterFixture;
 import io.millrace.protocol.auth.Scram;
@@ -23,6 +25,7 @@ import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
+import java.util.List;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
@@ -132,6 +135,31 @@ class LoginIT {
     assertThat(login(1, "admin", PASSWORD)).isEqualTo(NONE);
     assertThat(BrokerInternals.events(cluster.broker(1)).toString())
         .contains("Login as victim from 127.0.0.1 failed: too many");
+  }
+
+  @Test
+  void oldPasswordsDoNotLockOutTheNewOneButGuessesDo() throws Exception {
+    cluster =
+        ClusterFixture.builder()
+            .brokers(1)
+            .admin("admin", PASSWORD)
+            .setting("auth.max.failed.logins", 3)
+            .start();
+    try (var client =
+        MillraceClient.connect(
+            ClientConfig.builder(cluster.bootstrapServers())
+                .credentials("admin", PASSWORD)
+                .build())) {
+      client.admin().security().createUser("ann", "first").join();
+      client.admin().security().setPassword("ann", "second").join();
+      client.admin().security().setPassword("ann", "third").join();
+    }
+    for (String old : List.of("first", "second", "first", "second")) {
+      assertThat(login(1, "ann", old)).isEqualTo(UNAUTHENTICATED);
+    }
+    assertThat(login(1, "ann", "third")).isEqualTo(NONE);
+    assertThat(login(1, "ann", "guess")).isEqualTo(UNAUTHENTICATED);
+    assertThat(login(1, "ann", "third")).isEqualTo(UNAUTHENTICATED);
   }
 
   @Test

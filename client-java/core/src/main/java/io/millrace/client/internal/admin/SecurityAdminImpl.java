@@ -10,11 +10,13 @@ import io.millrace.protocol.message.AclEntries;
 import io.millrace.protocol.message.AclEntry;
 import io.millrace.protocol.message.AclOperation;
 import io.millrace.protocol.message.AclResource;
+import io.millrace.protocol.message.ScramCredential;
 import io.millrace.protocol.message.UserAlterRequest;
 import io.millrace.protocol.message.UserChange;
 import io.millrace.protocol.message.UserCredentials;
 import io.millrace.protocol.message.UserInfo;
 import io.millrace.protocol.message.UserListRequest;
+import io.millrace.protocol.message.UserListResponse;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.stream.Stream;
@@ -34,7 +36,20 @@ record SecurityAdminImpl(AdminImpl admin) implements SecurityAdmin {
 
   @Override
   public CompletableFuture<Void> setPassword(String user, String password) {
-    return alter(changeOf(user).setSetPassword(hash(password)));
+    UserChange.Builder change = changeOf(user);
+    hash(password); // Rejects an invalid password at once.
+    // Hashing takes too long for the network thread.
+    return admin
+        .deliver(list())
+        .thenCompose(
+            all -> {
+              List<ScramCredential> salts =
+                  all.getUsersList().stream()
+                      .filter(each -> each.getName().equals(user))
+                      .flatMap(each -> each.getSaltsList().stream())
+                      .toList();
+              return alter(change.setSetPassword(Scram.credentials(password.toCharArray(), salts)));
+            });
   }
 
   @Override
@@ -54,11 +69,13 @@ record SecurityAdminImpl(AdminImpl admin) implements SecurityAdmin {
 
   @Override
   public CompletableFuture<List<User>> listUsers() {
-    RequestDriver.Request request = ctx -> UserListRequest.newBuilder().setContext(ctx).build();
-    var response = admin.toAnyBroker(Api.USER_LIST, admin.context.newDeadline(), request);
     return admin.deliver(
-        response.thenApply(
-            all -> all.getUsersList().stream().map(SecurityAdminImpl::user).toList()));
+        list().thenApply(all -> all.getUsersList().stream().map(SecurityAdminImpl::user).toList()));
+  }
+
+  private CompletableFuture<UserListResponse> list() {
+    RequestDriver.Request request = ctx -> UserListRequest.newBuilder().setContext(ctx).build();
+    return admin.toAnyBroker(Api.USER_LIST, admin.context.newDeadline(), request);
   }
 
   private CompletableFuture<Void> alter(UserChange.Builder change) {

@@ -258,6 +258,7 @@ final class BrokerConnection {
       Login login = new Login(config.credentialsOrNull());
       logIn(login, login.first());
     } else {
+      handshake.acceptedWithoutLogin(config, address);
       ready();
     }
   }

@@ -105,6 +105,11 @@ public final class Connections {
     return connection == null || connection.isWritable();
   }
 
+  /** Returns whether a broker has let this client in without a login. */
+  public boolean loginsAreOff() {
+    return handshake.loginsAreOff();
+  }
+
   /** Returns the broker's maximum request size, or 0 before the handshake. */
   public int maxFrameBytes(BrokerAddress address) {
     BrokerConnection connection = connections.get(address);

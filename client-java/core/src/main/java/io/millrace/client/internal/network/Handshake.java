@@ -4,6 +4,8 @@ import io.millrace.protocol.message.HelloRequest;
 import io.millrace.protocol.message.HelloResponse;
 import io.millrace.protocol.message.RequestContext;
 import org.jspecify.annotations.Nullable;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
 
 /**
  * The HELLO exchange that opens every connection. It checks the protocol version and pins the
@@ -12,10 +14,13 @@ import org.jspecify.annotations.Nullable;
  */
 final class Handshake {
 
+  private static final Logger LOG = LoggerFactory.getLogger(Handshake.class);
+
   private static final String CLIENT_NAME = "millrace-java 0.1";
   private static final int VERSION = 1;
 
   private String clusterId = "";
+  private volatile boolean loginsAreOff;
 
   HelloRequest request(ClientSettings config, BrokerAddress address) {
     return HelloRequest.newBuilder()
@@ -31,6 +36,21 @@ final class Handshake {
         .setClusterId(clusterId.isEmpty() ? config.clusterId() : clusterId)
         .setClusterInstance(config.clusterInstance())
         .build();
+  }
+
+  /** Notes a broker that asks for no login, and warns once if the client has a password. */
+  void acceptedWithoutLogin(ClientSettings config, BrokerAddress address) {
+    if (!loginsAreOff && config.credentialsOrNull() != null) {
+      LOG.warn(
+          "The broker at {} has auth.enabled=false. It has not checked this client's password, and gives everybody full access",
+          address);
+    }
+    loginsAreOff = true;
+  }
+
+  /** Returns whether a broker has asked for no login. Thread-safe. */
+  boolean loginsAreOff() {
+    return loginsAreOff;
   }
 
   /** Returns why the broker cannot be used, or null if it can. */
