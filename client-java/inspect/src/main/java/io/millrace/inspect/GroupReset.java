@@ -120,8 +120,7 @@ public record GroupReset(String group, String topic, List<Change> changes, Strin
     } else {
       words.add(0, group);
     }
-    words.replaceAll(
-        word -> word.matches("[\\w.,:/=-]+") ? word : "'" + word.replace("'", "'\\''") + "'");
+    words.replaceAll(Shell::quote);
     return "bin/millrace group reset " + String.join(" ", words);
   }
 

@@ -206,6 +206,10 @@ class DestructiveCommandsIT {
     }
 
     String plan = succeed(line.replace("@", name) + " --dry-run").out();
+    if (plan.contains("records\t30\t9\n")) {
+      assertThat(run(line.replace("@", name)).err()).contains("deletes 21 records", "--force");
+      line += " --force";
+    }
     succeed(line.replace("@", name));
 
     assertThat(plan.replace('\t', '|')).contains(row.replace("@", name) + "\n");

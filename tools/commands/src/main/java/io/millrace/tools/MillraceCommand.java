@@ -119,7 +119,7 @@ public final class MillraceCommand {
   public static int execute(Terminal terminal, String... typed) {
     String[] args = withHelpOption(typed);
     var context = new CommandContext(terminal);
-    var errors = new ErrorReporter(terminal, ClusterHome.locate(null, terminal.environment()));
+    var errors = new ErrorReporter(context, ClusterHome.locate(null, terminal.environment()));
     CommandLine commandLine =
         commandLine(context, args)
             .setExecutionStrategy(MillraceCommand::runKnownCommand)

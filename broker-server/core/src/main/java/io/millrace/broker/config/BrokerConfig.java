@@ -4,9 +4,8 @@ import static io.millrace.broker.config.ConfigKey.integer;
 import static io.millrace.broker.config.ConfigKey.size;
 
 import io.millrace.broker.common.Platform;
-import java.io.BufferedReader;
+import io.millrace.protocol.text.TextFiles;
 import java.io.IOException;
-import java.nio.file.Files;
 import java.nio.file.NoSuchFileException;
 import java.nio.file.Path;
 import java.util.ArrayList;
@@ -16,6 +15,7 @@ import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
+import java.util.Optional;
 import java.util.Properties;
 import java.util.SortedMap;
 import java.util.StringJoiner;
@@ -38,7 +38,11 @@ public final class BrokerConfig {
   private static final int MIN_PEER_FRAME_BYTES = 24 << 20;
 
   private static final Pattern VARIABLE = Pattern.compile("\\$\\{(\\w+)}");
-  private static final int MAX_TYPO_DISTANCE = 2;
+
+  /** A line whose value starts with a quote or a tilde, or is followed by a comment. */
+  private static final Pattern SHELL_SYNTAX =
+      Pattern.compile("(?m)^\\h*[\\w.]+\\h*[=:]\\h*([\"'~]|.*\\h#).*");
+
   private static final int KIB = 1024;
   private static final int MIB = 1024 * KIB;
 
@@ -139,7 +143,7 @@ public final class BrokerConfig {
   public static final ConfigKey<@Nullable Path> PEER_TLS_KEY =
       define(
           optional("peer.tls.key", ConfigKey::parsePath),
-          "Unencrypted PKCS #8 private key in PEM format, with mode 640 or stricter.");
+          "Unencrypted private key in PEM format, with mode 640 or stricter.");
 
   public static final ConfigKey<@Nullable Path> PEER_TLS_TRUST =
       define(
@@ -155,7 +159,7 @@ public final class BrokerConfig {
   public static final ConfigKey<@Nullable Path> TLS_KEY =
       define(
           optional("tls.key", ConfigKey::parsePath),
-          "Unencrypted PKCS #8 key of tls.certificate in PEM format, with mode 640 or stricter.");
+          "Unencrypted key of tls.certificate in PEM format, with mode 640 or stricter.");
 
   public static final ConfigKey<@Nullable Path> TLS_TRUST =
       define(
@@ -181,7 +185,8 @@ public final class BrokerConfig {
   public static final ConfigKey<Integer> MAX_FRAME_BYTES =
       define(
           withDefault("max.frame.bytes", size(MIB, 256 * MIB), 20 * MIB),
-          "Maximum size of a client's request, 1 MiB to 256 MiB. Default: 20 MiB.");
+          "Maximum size of a client's request, 1 MiB to 256 MiB. Default: 20 MiB. Unless it is set, a Kafka"
+              + " request may have 100 MiB, but at most 1/4 of the heap.");
 
   public static final ConfigKey<Integer> MAX_CONNECTIONS =
       define(
@@ -346,13 +351,17 @@ public final class BrokerConfig {
     this.maxFileDescriptors = maxFileDescriptors;
     CORE_KEYS.forEach(key -> keys.put(key.name(), key));
     moduleKeys.forEach(key -> keys.put(key.name(), key));
+    List<String> problems = new ArrayList<>();
     for (String name : new TreeSet<>(properties.stringPropertyNames())) {
       if (!keys.containsKey(name)) {
-        checkUnknown(name, properties.getProperty(name), moduleKeys);
+        describeUnknown(name, properties.getProperty(name), moduleKeys).ifPresent(problems::add);
       }
       if (!properties.getProperty(name).isBlank()) {
         configured.put(name, properties.getProperty(name).trim());
       }
+    }
+    if (!problems.isEmpty()) {
+      throw new ConfigException(String.join(" ", problems));
     }
     for (ConfigKey<?> key : keys.values()) {
       if (properties.get(key.name()) instanceof Path path) {
@@ -366,21 +375,21 @@ public final class BrokerConfig {
   }
 
   /**
-   * Rejects a key that no module declares, with the likely cause: a typo, or a missing module. A
+   * Describes a key that no module declares, with the likely cause: a typo, or a missing module. A
    * missing module's key is accepted if it is blank, because a blank value means that it is unset.
    */
-  private void checkUnknown(String name, String value, List<ConfigKey<?>> moduleKeys) {
-    String closest = EditDistance.closest(name, keys.keySet());
+  private Optional<String> describeUnknown(
+      String name, String value, List<ConfigKey<?>> moduleKeys) {
     String prefix = name.split("\\.", 2)[0];
     boolean moduleIsMissing =
         MODULES.contains(prefix)
             && moduleKeys.stream().noneMatch(key -> key.name().startsWith(prefix + "."));
-    if (!moduleIsMissing || EditDistance.between(name, closest) <= MAX_TYPO_DISTANCE) {
-      throw new ConfigException("Unknown key %s. Did you mean %s?".formatted(name, closest));
+    if (!moduleIsMissing || KeyHints.nearMiss(name, keys.keySet()).isPresent()) {
+      return Optional.of(KeyHints.describe(name, value, keys.keySet()));
     }
-    if (!value.isBlank()) {
-      throw new ConfigException(describeMissingModule(name + " is set", "millrace-" + prefix));
-    }
+    return value.isBlank()
+        ? Optional.empty()
+        : Optional.of(describeMissingModule(name + " is set", "millrace-" + prefix) + ".");
   }
 
   /** Returns the error for a setting or stored state that needs a module which is not there. */
@@ -397,9 +406,14 @@ public final class BrokerConfig {
    * @throws ConfigException if the file is unreadable or a setting is invalid
    */
   public static BrokerConfig load(Path file, List<ConfigKey<?>> moduleKeys) {
-    try (BufferedReader reader = Files.newBufferedReader(file)) {
-      Properties properties = new Properties();
-      properties.load(reader);
+    try {
+      Matcher shellSyntax = SHELL_SYNTAX.matcher(TextFiles.read(file));
+      if (shellSyntax.find()) {
+        throw new ConfigException(
+            "The line %s has a quote, a ~ or a comment that would become part of the value. Remove it, or put a backslash before it"
+                .formatted(shellSyntax.group().strip()));
+      }
+      Properties properties = TextFiles.readProperties(file);
       properties.replaceAll((key, value) -> substitute((String) value, System.getenv()));
       return of(properties, Platform.current().maxHeapBytes(), moduleKeys);
     } catch (NoSuchFileException e) {

@@ -14,7 +14,7 @@ public final class EditDistance {
   private EditDistance() {}
 
   /** Returns the candidate with the smallest distance to the name. There must be at least one. */
-  public static String closest(String name, Collection<String> candidates) {
+  private static String closest(String name, Collection<String> candidates) {
     return Collections.min(candidates, Comparator.comparingInt(other -> between(name, other)));
   }
 
@@ -40,7 +40,7 @@ public final class EditDistance {
   }
 
   /** Returns the Levenshtein distance, ignoring case. */
-  public static int between(String from, String to) {
+  private static int between(String from, String to) {
     int[] row = IntStream.rangeClosed(0, to.length()).toArray();
     for (int i = 1; i <= from.length(); i++) {
       int diagonal = row[0];

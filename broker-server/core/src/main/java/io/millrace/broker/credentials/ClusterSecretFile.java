@@ -5,6 +5,7 @@ import static java.util.Objects.requireNonNull;
 import io.millrace.broker.config.ConfigException;
 import io.millrace.broker.io.LocalDisk;
 import io.millrace.broker.io.PrivateFiles;
+import io.millrace.protocol.text.TextFiles;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.nio.channels.FileChannel;
@@ -84,7 +85,7 @@ public final class ClusterSecretFile {
         throw new ConfigException(
             file + " has " + Files.size(file) + " bytes, too many for a cluster secret");
       }
-      return ClusterSecret.parse(Files.readString(file));
+      return ClusterSecret.parse(TextFiles.read(file));
     } catch (NoSuchFileException missing) {
       throw new ConfigException(
           file

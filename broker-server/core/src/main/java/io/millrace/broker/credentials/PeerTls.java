@@ -6,6 +6,7 @@ import io.millrace.broker.common.Failure;
 import io.millrace.broker.common.Status;
 import io.millrace.broker.config.TlsFiles;
 import io.millrace.common.ErrorCode;
+import io.millrace.protocol.text.Pem;
 import io.netty.buffer.ByteBufAllocator;
 import io.netty.handler.ssl.ClientAuth;
 import io.netty.handler.ssl.SslContext;
@@ -68,7 +69,7 @@ public final class PeerTls {
     }
     Path trust = requireNonNull(files.trust());
     List<X509Certificate> trusted = Pem.certificates(trust);
-    PrivateKey key = Pem.privateKey(files, own.get(0));
+    PrivateKey key = Pem.privateKey(files.key(), files.certificate(), own.get(0));
     return new PeerTls(
         Stream.concat(
                 CertificateExpiry.of(files.certificate(), own),

@@ -4,6 +4,7 @@ import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.millrace.broker.config.BrokerConfig;
 import io.millrace.broker.config.ConfigException;
 import io.millrace.broker.config.TlsFiles;
+import io.millrace.protocol.text.Pem;
 import io.netty.channel.Channel;
 import io.netty.handler.ssl.ClientAuth;
 import io.netty.handler.ssl.SslContext;
@@ -132,7 +133,8 @@ public final class ServerTls {
   private void install(Certificates found) throws IOException {
     ClusterSecretFile.requirePrivate(files.key());
     SslContextBuilder builder =
-        SslContextBuilder.forServer(Pem.privateKey(files, found.own()), found.chain())
+        SslContextBuilder.forServer(
+                Pem.privateKey(files.key(), files.certificate(), found.own()), found.chain())
             .sslProvider(SslProvider.JDK)
             .protocols(PeerTls.PROTOCOLS);
     if (!found.clientCas().isEmpty()) {

@@ -6,6 +6,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import io.millrace.broker.net.NetworkConfig;
 import io.millrace.broker.raft.RaftSettings;
 import java.io.IOException;
+import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.List;
@@ -32,9 +33,11 @@ class BrokerConfigTest {
     return properties;
   }
 
-  private static BrokerConfig with(String key, String value) {
+  private static BrokerConfig with(String... keysAndValues) {
     Properties properties = valid();
-    properties.setProperty(key, value);
+    for (int i = 0; i < keysAndValues.length; i += 2) {
+      properties.setProperty(keysAndValues[i], keysAndValues[i + 1]);
+    }
     return BrokerConfig.of(properties, HEAP, List.of());
   }
 
@@ -147,6 +150,39 @@ class BrokerConfigTest {
     properties.setProperty("cluster.brokers", "2@127.0.0.1:7172");
     assertThat(BrokerConfig.of(properties, HEAP, List.of()).get(BrokerConfig.ADVERTISED).port())
         .isZero();
+  }
+
+  @Test
+  void reportsAllUnknownKeysAndTranslatesThoseOfKafka() {
+    assertThatThrownBy(
+            () ->
+                with(
+                    "log.retention.hours",
+                    "168",
+                    "log.retention.minutes",
+                    "-1",
+                    "num.io.threads",
+                    "8"))
+        .hasMessage(
+            "Unknown key log.retention.hours. Replace it with log.retention.ms=604800000."
+                + " Unknown key log.retention.minutes. Replace it with log.retention.ms=-1."
+                + " Unknown key num.io.threads. Remove it.");
+  }
+
+  @Test
+  void readsAFileFromWindowsAndNamesWhatItWouldMisread(@TempDir Path directory) throws IOException {
+    Path file = directory.resolve("windows.properties");
+    String text = "broker.id=7\r\nlisten=127.0.0.1:0\r\n# A comment\r\ndata.dir=";
+    Files.writeString(file, "\uFEFF" + text + "/a \\#1\r\n\r\n");
+    assertThat(BrokerConfig.load(file, List.of()).get(BrokerConfig.DATA_DIR)).hasToString("/a #1");
+
+    Files.writeString(file, text + "/a", StandardCharsets.UTF_16);
+    assertThatThrownBy(() -> BrokerConfig.load(file, List.of())).hasMessageContaining("not UTF-8");
+    for (String value : List.of("~/a", "\"/a\"", "/a # mine")) {
+      Files.writeString(file, text + value);
+      assertThatThrownBy(() -> BrokerConfig.load(file, List.of()))
+          .hasMessageContaining("data.dir=" + value + " has a quote");
+    }
   }
 
   @Test

@@ -4,6 +4,7 @@ import com.google.gson.Gson;
 import com.google.gson.GsonBuilder;
 import com.google.gson.JsonParseException;
 import io.millrace.inspect.Formats;
+import io.millrace.protocol.text.TextFiles;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -96,7 +97,7 @@ public record ClusterFile(
   /** Reads the file, or throws {@link CommandException} if it is unreadable or invalid. */
   public static ClusterFile read(Path path) {
     try {
-      return validate(JSON.fromJson(Files.readString(path), ClusterFile.class));
+      return validate(JSON.fromJson(TextFiles.read(path), ClusterFile.class));
     } catch (IOException | JsonParseException e) {
       throw new CommandException(
           "cannot read %s: %s; restore it or use another --home", path, e.getMessage());

@@ -1,9 +1,13 @@
 package io.millrace.tools.cli;
 
+import io.millrace.inspect.Shell;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
+import java.util.regex.Matcher;
+import java.util.regex.Pattern;
+import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.ScopeType;
 
@@ -35,6 +39,11 @@ public final class CommandContext {
   @Option(names = "--quiet", scope = ScopeType.INHERIT, description = "Hide progress messages.")
   private boolean quiet;
 
+  /** A command in a message, unless it names its own cluster or only asks for help. */
+  private static final Pattern REMEDY =
+      Pattern.compile("(?<![\\w/])bin/millrace (?=[a-z])(?![^;]*--(home|help|config))");
+
+  private @Nullable String bootstrapOption;
   private final Terminal terminal;
   private final CompletableFuture<Integer> exitCode = new CompletableFuture<>();
 
@@ -51,7 +60,28 @@ public final class CommandContext {
   }
 
   public Progress progress() {
-    return new Progress(terminal, quiet);
+    return new Progress(terminal, quiet, this::forThisCluster);
+  }
+
+  void setBootstrapOption(String addresses) {
+    bootstrapOption = addresses;
+  }
+
+  /**
+   * Adds the options that have chosen this command's cluster to the commands in a message. Without
+   * them, a remedy such as {@code cluster wipe} would act on another cluster.
+   */
+  public String forThisCluster(String message) {
+    String command = "bin/millrace ";
+    if (bootstrapOption != null) { // That option cannot come before the subcommand.
+      command = "MILLRACE_BOOTSTRAP=" + Shell.quote(bootstrapOption) + " " + command;
+    } else if (home != null) {
+      command += "--home " + Shell.quote(home.toString()) + " ";
+    }
+    if (credentials != null) {
+      command += "--credentials " + Shell.quote(credentials.toString()) + " ";
+    }
+    return REMEDY.matcher(message).replaceAll(Matcher.quoteReplacement(command));
   }
 
   public ClusterHome home() {

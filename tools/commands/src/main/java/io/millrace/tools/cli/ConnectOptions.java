@@ -4,13 +4,16 @@ import io.millrace.broker.credentials.ClusterSecretFile;
 import io.millrace.client.ClientConfig;
 import io.millrace.client.MillraceClient;
 import io.millrace.client.admin.Admin;
+import io.millrace.client.admin.SecurityAdmin;
 import io.millrace.client.errors.AuthenticationException;
 import io.millrace.client.errors.UnreachableException;
+import io.millrace.client.internal.util.ConfigProperties;
 import io.millrace.common.ErrorCode;
 import io.millrace.inspect.Calls;
+import io.millrace.inspect.ClusterOperations;
+import io.millrace.protocol.text.TextFiles;
 import java.io.IOException;
 import java.io.UncheckedIOException;
-import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
@@ -56,6 +59,7 @@ public final class ConnectOptions {
   private List<String> homeAddresses = List.of();
 
   private boolean waitsUntilReady = true;
+  private boolean warnedOfLogins;
 
   /** Creates a mixin whose fields picocli sets. */
   public ConnectOptions() {}
@@ -83,6 +87,7 @@ public final class ConnectOptions {
   /** An option takes precedence over an environment variable. */
   private Optional<Bootstrap> specified(CommandContext context) {
     if (bootstrap != null) {
+      context.setBootstrapOption(bootstrap);
       return Optional.of(new Bootstrap(bootstrap, "--bootstrap"));
     }
     if (context.hasHomeOption()) {
@@ -102,9 +107,16 @@ public final class ConnectOptions {
    */
   private static Optional<Bootstrap> inCredentials(ClusterHome home) {
     Path file = home.credentialsOrNull();
-    String addresses =
-        file == null ? "" : readCredentials(file).getProperty("bootstrap.servers", "");
+    Properties properties = file == null ? new Properties() : readCredentials(file);
+    String addresses = properties.getProperty("bootstrap.servers", "");
     if (addresses.isBlank()) {
+      // One of them may be a misspelled address, and the fallback is then another cluster.
+      List<String> unknown = ConfigProperties.unknownKeys(properties);
+      if (!unknown.isEmpty()) {
+        throw new CommandException(
+            "%s has no bootstrap.servers, but the unknown keys %s; correct them, or choose the cluster with --bootstrap or --home",
+            file, unknown);
+      }
       return Optional.empty();
     }
     String source = "bootstrap.servers in " + file;
@@ -161,6 +173,9 @@ public final class ConnectOptions {
     MillraceClient client = connect(config, clientId, timeout);
     try {
       awaitConnected(client, context.progress());
+      if (credentials != null && readCredentials(credentials).containsKey("auth.password")) {
+        warnIfLoginsAreOff(context, client.admin());
+      }
       return client;
     } catch (UnreachableException e) {
       client.close();
@@ -179,6 +194,18 @@ public final class ConnectOptions {
     }
   }
 
+  /** Tells the user, once, if the broker that the client has reached asks nobody for a login. */
+  private void warnIfLoginsAreOff(CommandContext context, Admin admin) {
+    if (ClusterOperations.of(admin).connections().loginsAreOff() && !warnedOfLogins) {
+      warnedOfLogins = true;
+      context
+          .terminal()
+          .err()
+          .println(
+              "warning: the broker has auth.enabled=false, so passwords and ACLs have no effect, and everybody has full access");
+    }
+  }
+
   /** Explains a failure if another local cluster has taken the addresses of the home. */
   Optional<String> otherCluster(CommandContext context) {
     return homeAddresses.isEmpty()
@@ -192,6 +219,17 @@ public final class ConnectOptions {
     try (MillraceClient client = connect(context)) {
       return Calls.await(operation.apply(client.admin()), requestTimeout);
     }
+  }
+
+  /** Like {@link #call}, for users and ACLs, which protect nothing while logins are off. */
+  public <T> T callSecurity(CommandContext context, Function<SecurityAdmin, Future<T>> operation)
+      throws InterruptedException {
+    return call(
+        context,
+        admin -> {
+          warnIfLoginsAreOff(context, admin);
+          return operation.apply(admin.security());
+        });
   }
 
   /** Returns the settings of a client that only the brokers of this local cluster accept. */
@@ -213,9 +251,8 @@ public final class ConnectOptions {
 
   /** Reads a credentials file. If it has a password, it must have mode 640 or stricter. */
   public static Properties readCredentials(Path file) {
-    var properties = new Properties();
-    try (var reader = Files.newBufferedReader(file)) {
-      properties.load(reader);
+    try {
+      Properties properties = TextFiles.readProperties(file);
       if (properties.containsKey("auth.password")) {
         ClusterSecretFile.requirePrivate(file);
       }

@@ -42,12 +42,14 @@ import picocli.CommandLine.UnmatchedArgumentException;
  * unexpected exception goes to a file, which that line names.
  */
 public final class ErrorReporter implements IExecutionExceptionHandler, IParameterExceptionHandler {
+  private final CommandContext context;
   private final Terminal terminal;
   private final Path logDirectory;
 
   /** Stack traces go to {@code logDirectory} if it exists, otherwise to the temporary directory. */
-  public ErrorReporter(Terminal terminal, Path logDirectory) {
-    this.terminal = terminal;
+  public ErrorReporter(CommandContext context, Path logDirectory) {
+    this.context = context;
+    this.terminal = context.terminal();
     this.logDirectory = logDirectory;
   }
 
@@ -106,7 +108,7 @@ public final class ErrorReporter implements IExecutionExceptionHandler, IParamet
     if (error instanceof UsageException || error instanceof IllegalArgumentException) {
       return usageError(String.valueOf(error.getMessage()), command);
     }
-    print(describe(error, command));
+    print(context.forThisCluster(describe(error, command)));
     return error instanceof SignalException ? ExitCodes.SIGNAL : ExitCodes.FAILED;
   }
 

@@ -1,6 +1,8 @@
 package io.millrace.tools.cli;
 
 import io.millrace.client.ClientConfig;
+import io.millrace.inspect.Shell;
+import io.millrace.protocol.text.TextFiles;
 import java.io.IOException;
 import java.io.UncheckedIOException;
 import java.net.URI;
@@ -72,8 +74,13 @@ public record Ownership(ClusterHome home) {
         if (!other.equals(home.directory())) {
           return Optional.of(
               ("%s belongs to the cluster in %s (PID %s), not to %s; select that cluster with"
-                      + " --home, or stop it with: bin/millrace cluster down --home '%2$s'")
-                  .formatted(label.group(1), other, process.pid(), home.directory()));
+                      + " --home, or stop it with: bin/millrace cluster down --home %s")
+                  .formatted(
+                      label.group(1),
+                      other,
+                      process.pid(),
+                      home.directory(),
+                      Shell.quote(other.toString())));
         }
       }
     }
@@ -101,9 +108,9 @@ public record Ownership(ClusterHome home) {
 
   /** Returns the home in which a broker last started. It differs after a move or a copy. */
   ClusterHome startedIn(int id) {
-    var config = new Properties();
-    try (var reader = Files.newBufferedReader(home.configFile(id))) {
-      config.load(reader);
+    Properties config;
+    try {
+      config = TextFiles.readProperties(home.configFile(id));
     } catch (NoSuchFileException neverStarted) {
       return home;
     } catch (IOException e) {

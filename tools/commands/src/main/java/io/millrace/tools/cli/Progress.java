@@ -2,6 +2,7 @@ package io.millrace.tools.cli;
 
 import java.io.PrintStream;
 import java.util.Locale;
+import java.util.function.UnaryOperator;
 
 /**
  * Prints status messages on standard error. On a terminal, the progress line is overwritten in
@@ -15,10 +16,16 @@ public final class Progress {
   private final boolean overwrite;
   private final boolean quiet;
   private final long intervalNanos;
+  private final UnaryOperator<String> forThisCluster;
   private long lastNanos;
   private int width;
 
   public Progress(Terminal terminal, boolean quiet) {
+    this(terminal, quiet, UnaryOperator.identity());
+  }
+
+  Progress(Terminal terminal, boolean quiet, UnaryOperator<String> forThisCluster) {
+    this.forThisCluster = forThisCluster;
     this.err = terminal.err();
     this.overwrite = terminal.errIsTerminal();
     this.quiet = quiet;
@@ -61,7 +68,7 @@ public final class Progress {
       return;
     }
     clear();
-    err.println(Output.printable(text));
+    err.println(Output.printable(forThisCluster.apply(text)));
     lastNanos = System.nanoTime();
   }
 

@@ -25,6 +25,10 @@ public final class Quantities {
     if (text.strip().equals("0")) {
       return Duration.ZERO;
     }
+    if (text.strip().matches("\\d+M")) {
+      throw new TypeConversionException(
+          "'" + text + "' can mean minutes or months; use m for minutes, or d for days");
+    }
     Matcher matcher = match(DURATION, text, "a duration; use an integer with ms, s, m, h or d");
     long number = Long.parseLong(matcher.group(1));
     Duration duration =

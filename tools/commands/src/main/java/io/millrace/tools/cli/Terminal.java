@@ -1,8 +1,10 @@
 package io.millrace.tools.cli;
 
+import static java.nio.charset.StandardCharsets.ISO_8859_1;
 import static java.nio.charset.StandardCharsets.UTF_8;
 import static java.util.Objects.requireNonNull;
 
+import io.millrace.protocol.text.TextFiles;
 import java.io.BufferedReader;
 import java.io.FileDescriptor;
 import java.io.FileOutputStream;
@@ -55,7 +57,9 @@ public record Terminal(
       }
       password = new String(typed);
     } else {
-      password = new BufferedReader(new InputStreamReader(in, UTF_8)).readLine();
+      // Latin-1 keeps the bytes as they are.
+      String line = new BufferedReader(new InputStreamReader(in, ISO_8859_1)).readLine();
+      password = line == null ? null : TextFiles.decode(line.getBytes(ISO_8859_1), "the password");
     }
     if (password == null || password.isEmpty() || !password.equals(password.strip())) {
       throw new UsageException("expected a password on standard input, without surrounding spaces");

@@ -440,7 +440,7 @@ public final class LocalCluster {
       throws IOException {
     var text = new StringBuilder(generated);
     cluster.settings().forEach((key, value) -> text.append("\n" + key + "=" + value));
-    return Files.writeString(path, (text + "\n").replace("\\", "\\\\"));
+    return Files.writeString(path, (text + "\n").replace("\\", "\\\\").replace(" #", " \\#"));
   }
 
   private String generatedConfig(int id) throws IOException {

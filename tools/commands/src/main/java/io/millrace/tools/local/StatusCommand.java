@@ -27,6 +27,7 @@ import java.util.Map;
 import java.util.Objects;
 import java.util.Optional;
 import java.util.TreeMap;
+import java.util.function.UnaryOperator;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
 import picocli.CommandLine.Command;
@@ -61,7 +62,7 @@ final class StatusCommand extends Subcommand {
   protected void run() throws IOException, InterruptedException {
     var connect = ConnectOptions.forStatus(bootstrap);
     ClusterHealth view = connect.hasBootstrap(context) ? probeRemote(connect) : probeLocal(connect);
-    print(view, output(), all);
+    print(view, output(), all, context::forThisCluster);
     if (!view.problems().isEmpty() && !connect.hasBootstrap(context)) {
       LocalCluster.open(context.home()).requireNoOtherCluster();
     }
@@ -103,7 +104,8 @@ final class StatusCommand extends Subcommand {
     }
   }
 
-  static void print(ClusterHealth view, Output output, boolean all) {
+  static void print(
+      ClusterHealth view, Output output, boolean all, UnaryOperator<String> forThisCluster) {
     List<RaftGroupView> groups = view.groups();
     boolean summarize = output.isTable() && !all && groups.size() > MAX_ROWS;
     var fields = new LinkedHashMap<String, Object>();
@@ -131,8 +133,8 @@ final class StatusCommand extends Subcommand {
           "\nThe loss of one rack would stop "
               + Formats.count(rackMajorities.size(), "partition")
               + ". Spreading them needs three racks and three replicas (topic alter --replicas 3)."
-              + " Then run:"
-              + " bin/millrace partition reassign --rebalance --apply");
+              + forThisCluster.apply(
+                  " Then run: bin/millrace partition reassign --rebalance --apply"));
     }
     if (summarize) {
       output.message("\nOnly unhealthy partitions are listed, up to " + MAX_ROWS + "; see --all.");

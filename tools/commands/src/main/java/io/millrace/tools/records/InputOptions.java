@@ -36,7 +36,8 @@ final class InputOptions {
   @Option(
       names = "--delimiter",
       paramLabel = "TEXT",
-      description = "Delimiter between records; may contain \\t \\n \\r \\0. Default: \\n")
+      description =
+          "Delimiter between records; may contain \\t \\n \\r \\0. With it, all other bytes are sent as they are. Default: the lines of UTF-8 text")
   private String delimiter;
 
   @Option(names = "--whole-file", description = "Send the entire input as one record.")
@@ -67,6 +68,16 @@ final class InputOptions {
     int maxBytes = ProducerOptions.MAX_RECORD_BYTES * (format == Format.json ? JSON_EXPANSION : 1);
     byte[] bytes = unescaped(Objects.requireNonNullElse(delimiter, "\n"));
     return new DelimitedReader(in, wholeFile ? null : bytes, maxBytes);
+  }
+
+  TextLines.Mode mode() {
+    if (wholeFile || delimiter != null) {
+      return TextLines.Mode.EXACT;
+    }
+    if (format == Format.json) {
+      return TextLines.Mode.JSON;
+    }
+    return keySeparator == null ? TextLines.Mode.TEXT : TextLines.Mode.KEYED;
   }
 
   /**

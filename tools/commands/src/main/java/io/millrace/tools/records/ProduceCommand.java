@@ -69,7 +69,7 @@ public final class ProduceCommand extends ClientCommand {
       context.onSignal(lines::stop, config.deliveryTimeout().plus(REPORT_TIME));
       var run = new ProduceRun(producer, config.deliveryTimeout(), progress());
       try {
-        run.run(lines, parser, rate);
+        run.run(lines, input.mode(), parser, rate);
       } finally {
         run.report(output());
       }

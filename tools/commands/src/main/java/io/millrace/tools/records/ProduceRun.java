@@ -17,6 +17,7 @@ import java.util.LinkedHashMap;
 import java.util.concurrent.Executors;
 import java.util.concurrent.Future;
 import java.util.function.Function;
+import java.util.function.LongUnaryOperator;
 
 /**
  * Sends lines in input order. A full producer buffer blocks the reading, which bounds memory use.
@@ -31,8 +32,10 @@ final class ProduceRun {
   private final Outcomes outcomes = new Outcomes();
   private final Stopwatch elapsed = Stopwatch.start();
   private long bytes;
+  private LongUnaryOperator lineOf = LongUnaryOperator.identity();
 
   ProduceRun(Producer<byte[], byte[]> producer, Duration deliveryTimeout, Progress progress) {
+
     this.producer = producer;
     this.deliveryTimeout = deliveryTimeout;
     this.progress = progress;
@@ -45,12 +48,20 @@ final class ProduceRun {
    * @throws CommandException if a line is malformed, a record fails or the reader is stopped
    */
   void run(
-      DelimitedReader lines, Function<byte[], ProducerRecord<byte[], byte[]>> parser, double rate)
+      DelimitedReader lines,
+      TextLines.Mode mode,
+      Function<byte[], ProducerRecord<byte[], byte[]>> parser,
+      double rate)
       throws InterruptedException {
+    var text = new TextLines(lines, mode);
+    lineOf = text::lineOf;
     var throttler = new Throttler(rate);
     boolean stopped;
     try {
-      for (byte[] line = lines.next(); line != null; line = lines.next()) {
+      for (byte[] line = text.next(); line != null; line = text.next()) {
+        if (lines.isStopped()) {
+          break;
+        }
         throttler.await();
         send(parser.apply(line), lines);
         showProgress();
@@ -58,7 +69,7 @@ final class ProduceRun {
       stopped = lines.isStopped();
     } catch (IllegalArgumentException e) {
       throw new CommandException(
-          "line %d: %s; only the lines before it were sent", lines.lineNumber(), e.getMessage());
+          "line %d: %s; only the lines before it were sent", text.lineNumber(), e.getMessage());
     } finally {
       flush();
     }
@@ -66,10 +77,11 @@ final class ProduceRun {
       Outcomes.Failure first = outcomes.failures().get(0);
       throw new CommandException(
           "line %d: %s (%s; lines after %d were not sent)",
-          first.firstRecord(), first.text(), outcomes, outcomes.sent());
+          text.lineOf(first.firstRecord()), first.text(), outcomes, text.lineOf(outcomes.sent()));
     }
     if (stopped) {
-      throw new SignalException("after line %d; later lines were not sent", outcomes.sent());
+      throw new SignalException(
+          "after line %d; later lines were not sent", text.lineOf(outcomes.sent()));
     }
   }
 
@@ -116,7 +128,8 @@ final class ProduceRun {
       progress.step("%s in %s, %s", outcomes, elapsed, throughput());
       for (Outcomes.Failure failure : outcomes.failures()) {
         progress.step(
-            "  %,d from line %d: %s", failure.records(), failure.firstRecord(), failure.text());
+            "  %,d from line %d: %s",
+            failure.records(), lineOf.applyAsLong(failure.firstRecord()), failure.text());
       }
       return;
     }

@@ -67,6 +67,12 @@ final class AlterCommand extends ClientCommand {
 
   @Mixin private DryRun dryRun;
 
+  @Option(names = "--force", description = "Also if the new retention deletes records now.")
+  private boolean force;
+
+  /** How many records the new retention deletes at once. */
+  private CompletableFuture<Long> deleted = CompletableFuture.completedFuture(0L);
+
   @Override
   protected void run() throws InterruptedException {
     if (partitions == null && replicas == null && reset.isEmpty() && settings.values().isEmpty()) {
@@ -86,6 +92,9 @@ final class AlterCommand extends ClientCommand {
     if (dryRun.stops(context, plan(change.build()))) {
       return;
     }
+    if (!force) {
+      requireNoDeletion();
+    }
     try {
       TopicDescription changed = await(admin().alterTopic(topic, change.build()));
       if (replicas != null && wait.await(this::remainingPartitions, progress())) {
@@ -94,6 +103,22 @@ final class AlterCommand extends ClientCommand {
       output().fields(TopicCommand.described(changed));
     } catch (MillraceException e) {
       throw Topics.explained(e, admin(), topic, requestTimeout());
+    }
+  }
+
+  private void requireNoDeletion() throws InterruptedException {
+    long count;
+    try {
+      count = await(deleted);
+    } catch (MillraceException | CommandException e) {
+      throw new CommandException(
+          "cannot tell whether this retention deletes records of topic %s now (%s); add --force to change it anyway",
+          topic, e.getMessage());
+    }
+    if (count > 0) {
+      throw new CommandException(
+          "this retention deletes %s of topic %s now; add --force to do that",
+          Formats.count(count, "record"), topic);
     }
   }
 
@@ -152,6 +177,11 @@ final class AlterCommand extends ClientCommand {
         "records",
         replicas.thenApply(all -> countFrom(all, ReplicaStatus::getLogStartOffset)),
         replicas.thenApply(all -> countFrom(all, ReplicaStatus::getPlannedStartOffset)));
+    deleted =
+        replicas.thenApply(
+            all ->
+                countFrom(all, ReplicaStatus::getLogStartOffset)
+                    - countFrom(all, ReplicaStatus::getPlannedStartOffset));
     var now = replicas.thenApply(all -> total(all, ReplicaStatus::getPlannedFreedBytes));
     var later = replicas.thenApply(all -> total(all, ReplicaStatus::getPlannedLaterBytes));
     plan.add(topic, "disk space that returns now", null, now);

@@ -86,7 +86,7 @@ public final class AclCommand extends BaseCommand {
   @Command(name = "grant", description = "Add ACLs to a user.")
   void grant(@Mixin AclOptions options, @Mixin ConnectOptions connect) throws InterruptedException {
     Acl[] acls = options.toAcls();
-    connect.call(context, admin -> admin.security().grant(acls));
+    connect.callSecurity(context, security -> security.grant(acls));
     print(Stream.of(acls));
   }
 
@@ -103,7 +103,7 @@ public final class AclCommand extends BaseCommand {
     var plan = new Plan();
     Stream.of(acls).forEach(acl -> planRemoval(plan, acl));
     if (!dryRun.stops(context, plan)) {
-      connect.call(context, admin -> admin.security().revoke(acls));
+      connect.callSecurity(context, security -> security.revoke(acls));
       print(Stream.of(acls));
     }
   }
@@ -117,7 +117,7 @@ public final class AclCommand extends BaseCommand {
   static Map<String, List<Acl>> byUser(CommandContext context, ConnectOptions connect)
       throws InterruptedException {
     Map<String, List<Acl>> acls = new LinkedHashMap<>();
-    for (var user : connect.call(context, admin -> admin.security().listUsers())) {
+    for (var user : connect.callSecurity(context, security -> security.listUsers())) {
       acls.put(user.name(), user.acls());
     }
     return acls;

@@ -38,10 +38,10 @@ public final class UserCommand extends BaseCommand {
       @Mixin ConnectOptions connect)
       throws IOException, InterruptedException {
     if (noPassword) {
-      connect.call(context, admin -> admin.security().createUser(user.name));
+      connect.callSecurity(context, security -> security.createUser(user.name));
     } else {
       String password = context.terminal().readNewPassword(user.name);
-      connect.call(context, admin -> admin.security().createUser(user.name, password));
+      connect.callSecurity(context, security -> security.createUser(user.name, password));
     }
     output().fields(Map.of("created", user.name));
   }
@@ -52,7 +52,7 @@ public final class UserCommand extends BaseCommand {
   void setPassword(@Mixin UserName user, @Mixin ConnectOptions connect)
       throws IOException, InterruptedException {
     String password = context.terminal().readNewPassword(user.name);
-    connect.call(context, admin -> admin.security().setPassword(user.name, password));
+    connect.callSecurity(context, security -> security.setPassword(user.name, password));
     output().fields(Map.of("changed", user.name));
   }
 
@@ -84,7 +84,7 @@ public final class UserCommand extends BaseCommand {
             context, connect.requestTimeout(), users, client.admin().security()::deleteUser);
       }
     } else {
-      connect.call(context, admin -> admin.security().deleteUser(deletion.name()));
+      connect.callSecurity(context, security -> security.deleteUser(deletion.name()));
       output().fields(Map.of("deleted", deletion.name()));
     }
   }
@@ -95,7 +95,7 @@ public final class UserCommand extends BaseCommand {
       description = "List users. Only an administrator sees the others.")
   void list(@Mixin ConnectOptions connect) throws InterruptedException {
     var rows = Rows.of("user", "hasPassword", "acls");
-    for (var user : connect.call(context, admin -> admin.security().listUsers())) {
+    for (var user : connect.callSecurity(context, security -> security.listUsers())) {
       rows.add(user.name(), user.hasPassword(), user.acls().size());
     }
     output().rows(rows);

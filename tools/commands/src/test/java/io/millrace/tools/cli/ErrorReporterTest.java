@@ -27,7 +27,8 @@ class ErrorReporterTest {
             new PrintStream(err, true),
             false,
             Map.of());
-    return new ErrorReporter(terminal, directory).report(failure, "millrace test");
+    return new ErrorReporter(new CommandContext(terminal), directory)
+        .report(failure, "millrace test");
   }
 
   @Test

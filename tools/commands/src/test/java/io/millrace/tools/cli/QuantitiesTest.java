@@ -85,4 +85,10 @@ class QuantitiesTest {
   void escapes() {
     assertThat(Quantities.unescaped("a\\tb\\n\\\\t\\0\\x\\")).isEqualTo("a\tb\n\\t\0\\x\\");
   }
+
+  @Test
+  void capitalMIsAmbiguousOnlyInADuration() {
+    assertThatThrownBy(() -> Quantities.duration("1M")).hasMessageContaining("minutes or months");
+    assertThat(Quantities.bytes("1M")).isEqualTo(1 << 20);
+  }
 }

@@ -92,7 +92,8 @@ class ClusterHealthTest {
 
   private List<String> table(boolean all) {
     var out = new ByteArrayOutputStream();
-    StatusCommand.print(view(), new Output(Output.Format.table, new PrintStream(out)), all);
+    StatusCommand.print(
+        view(), new Output(Output.Format.table, new PrintStream(out)), all, text -> text);
     return out.toString(UTF_8).lines().map(line -> line.strip().replaceAll(" +", " ")).toList();
   }
 

@@ -16,6 +16,7 @@ import java.io.ByteArrayInputStream;
 import java.io.IOException;
 import java.io.PipedInputStream;
 import java.io.PipedOutputStream;
+import java.nio.charset.Charset;
 import java.time.Duration;
 import java.util.List;
 import java.util.concurrent.Future;
@@ -38,9 +39,13 @@ class ProduceRunTest {
 
   /** Returns the records sent so far as "key=value". */
   private List<String> send(String input, String... arguments) throws InterruptedException {
+    return send(input.getBytes(UTF_8), arguments);
+  }
+
+  private List<String> send(byte[] input, String... arguments) throws InterruptedException {
     InputOptions options = CommandLine.populateCommand(new InputOptions(), arguments);
-    try (var lines = options.reader(new ByteArrayInputStream(input.getBytes(UTF_8)))) {
-      run.run(lines, options.parser("t", 4), 0);
+    try (var lines = options.reader(new ByteArrayInputStream(input))) {
+      run.run(lines, options.mode(), options.parser("t", 4), 0);
     }
     return producer.records.stream().map(r -> text(r.key()) + "=" + text(r.value())).toList();
   }
@@ -75,7 +80,6 @@ class ProduceRunTest {
   @ParameterizedTest
   @ValueSource(
       strings = {
-        "",
         "[]",
         "{}",
         "{value:'a'}",
@@ -145,7 +149,7 @@ class ProduceRunTest {
           Threads.start(
               "test",
               () -> {
-                run.run(lines, options.parser("t", null), 0);
+                run.run(lines, TextLines.Mode.TEXT, options.parser("t", null), 0);
                 return null;
               });
       await().until(() -> producer.sends.size() == 2);
@@ -155,5 +159,42 @@ class ProduceRunTest {
       assertThatThrownBy(result::get).hasCauseInstanceOf(SignalException.class);
       assertThat(producer.records).hasSize(2);
     }
+  }
+
+  @Test
+  void aFileFromWindowsGivesTheSameRecords() throws InterruptedException {
+    assertThat(send("\uFEFFtea,3\r\n\r\ntea,NULL\r\n\r\n", "--key-separator=,", "--null=NULL"))
+        .containsExactly("tea=3", "tea=<null>");
+  }
+
+  @Test
+  void blankLinesBeforeOthersAreEmptyRecords() throws InterruptedException {
+    assertThat(send("\na\n\r\n\nb\n\n", "--key=k")).containsExactly("k=", "k=a", "k=", "k=", "k=b");
+  }
+
+  @Test
+  void aCarriageReturnInsideALineIsAmbiguous() {
+    assertThatThrownBy(() -> send("a\rb\r")).hasMessageContainingAll("line 1", "carriage return");
+  }
+
+  @Test
+  void anExplicitDelimiterKeepsEveryOtherByte() throws InterruptedException {
+    assertThat(send("\uFEFFa\r\n\n", "--key=k", "--delimiter=\\n"))
+        .containsExactly("k=\uFEFFa\r", "k=");
+  }
+
+  @Test
+  void blankLinesOfJsonAreSkippedButCounted() {
+    producer.onSend = index -> producer.fail(index, ErrorCode.RECORD_TOO_LARGE);
+    assertThatThrownBy(() -> send("\n  \r\n{\"value\":\"a\"}\n\n", "--format=json"))
+        .hasMessageStartingWith("line 3: RECORD_TOO_LARGE");
+  }
+
+  @ParameterizedTest
+  @ValueSource(strings = {"UTF-16", "UTF-16LE", "ISO-8859-1"})
+  void anotherEncodingIsNamed(String encoding) {
+    assertThatThrownBy(() -> send("café\n".getBytes(Charset.forName(encoding))))
+        .hasMessageContainingAll("line 1", "not UTF-8", "--delimiter");
+    assertThat(producer.records).isEmpty();
   }
 }

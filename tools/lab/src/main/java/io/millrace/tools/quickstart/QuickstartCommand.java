@@ -202,7 +202,9 @@ public final class QuickstartCommand extends Subcommand {
   }
 
   private void hint(String command, String purpose) {
-    output().message(String.format("  bin/millrace %-48s # %s", command, purpose));
+    output()
+        .message(
+            context.forThisCluster(String.format("  bin/millrace %-48s # %s", command, purpose)));
   }
 
   private void print(String format, Object... arguments) {

@@ -2,6 +2,7 @@ package io.millrace.client.internal.network;
 
 import static java.util.Objects.requireNonNull;
 
+import io.millrace.protocol.text.Pem;
 import io.netty.buffer.ByteBufAllocator;
 import io.netty.channel.ChannelHandler;
 import io.netty.handler.ssl.NotSslRecordException;
@@ -9,7 +10,7 @@ import io.netty.handler.ssl.SslContext;
 import io.netty.handler.ssl.SslContextBuilder;
 import io.netty.handler.ssl.SslHandler;
 import io.netty.handler.ssl.SslProvider;
-import java.io.File;
+import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.security.SignatureException;
@@ -17,7 +18,8 @@ import java.security.cert.CertPathBuilderException;
 import java.security.cert.CertPathValidatorException;
 import java.security.cert.CertificateExpiredException;
 import java.security.cert.CertificateNotYetValidException;
-import javax.net.ssl.SSLException;
+import java.security.cert.X509Certificate;
+import java.util.List;
 import javax.net.ssl.SSLHandshakeException;
 import org.jspecify.annotations.Nullable;
 
@@ -37,24 +39,26 @@ public final class ClientTls {
             .sslProvider(SslProvider.JDK)
             .protocols("TLSv1.3", "TLSv1.2")
             .endpointIdentificationAlgorithm("HTTPS");
-    if (trust != null) {
-      builder.trustManager(readable(trust));
-    }
-    if (certificate != null) {
-      builder.keyManager(readable(certificate), readable(requireNonNull(key)));
-    }
     try {
+      if (trust != null) {
+        builder.trustManager(Pem.certificates(readable(trust)));
+      }
+      if (certificate != null) {
+        List<X509Certificate> chain = Pem.certificates(readable(certificate));
+        builder.keyManager(
+            Pem.privateKey(readable(requireNonNull(key)), certificate, chain.get(0)), chain);
+      }
       context = builder.build();
-    } catch (SSLException e) {
+    } catch (IOException e) {
       throw new IllegalArgumentException("invalid TLS settings: " + e.getMessage(), e);
     }
   }
 
-  private static File readable(Path file) {
+  private static Path readable(Path file) {
     if (!Files.isReadable(file)) {
       throw new IllegalArgumentException(file.toAbsolutePath() + " is missing or not readable");
     }
-    return file.toFile();
+    return file;
   }
 
   ChannelHandler newHandler(ByteBufAllocator allocator, BrokerAddress address) {

@@ -39,6 +39,14 @@ public final class ConfigProperties {
     }
   }
 
+  /** Returns the keys that no configuration reads, in order. */
+  public static List<String> unknownKeys(Properties properties) {
+    return properties.stringPropertyNames().stream()
+        .filter(key -> !PropertyKeys.KNOWN.contains(key))
+        .sorted()
+        .toList();
+  }
+
   private Set<String> keys() {
     Set<String> keys = new TreeSet<>(properties.stringPropertyNames());
     properties.keySet().forEach(key -> keys.add(String.valueOf(key)));

@@ -1,0 +1,2 @@
+/** Reads the text files of brokers, clients and commands. */
+package io.millrace.protocol.text;
