@@ -25,6 +25,7 @@ import java.time.Duration;
 import java.util.Base64;
 import java.util.List;
 import java.util.Map;
+import java.util.UUID;
 import java.util.regex.Pattern;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.AfterAll;
@@ -219,7 +220,15 @@ class HttpSecurityIT {
   @Test
   void failedLoginsAreLimitedAndLogged() {
     secure.addUser("target");
-    await().until(() -> get(http, "/", basic("target", "guess")).body().contains("too many"));
+    for (int i = 0; i < 30; i++) { // A scraper with an old password is no guesser.
+      assertThat(get(http, "/", basic("target", "guess")).body()).doesNotContain("too many");
+    }
+    await()
+        .until(
+            () ->
+                get(http, "/", basic("target", "guess" + UUID.randomUUID()))
+                    .body()
+                    .contains("too many"));
     assertThat(expect(200, "/api/events", "monitor"))
         .contains("Login as target")
         .doesNotContain("guess");

@@ -210,7 +210,7 @@ class CompactionIT {
     assertThat(client.admin().alterTopic("expiring", change).join().settings())
         .doesNotContainKey("retention-time");
     assertThat(topic.read()).hasSize(100);
-    run("topic", "alter", "expiring", "--cleanup-policy", "compact,delete");
+    run("topic", "alter", "expiring", "--cleanup-policy", "compact,delete", "--force");
     topic.awaitAll(
         "expiry",
         r -> r.getLogStartOffset() == topic.endOffset && r.getCompacted().getBytes() == 0);
