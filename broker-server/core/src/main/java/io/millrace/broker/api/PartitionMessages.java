@@ -162,6 +162,7 @@ public final class PartitionMessages {
       GroupOffsets offsets = reply.outcome().after();
       result.setFenceEpoch(offsets.fenceEpoch()).setHolder(offsets.holder());
       result.setOffset(offsets.processed() == null ? 0 : offsets.processed().offset());
+      result.setStaged(partition.transactions().hasStagedOffsets(group));
     } else if (reply.status().code() == ErrorCode.CLAIM_FENCED) {
       result.setFenceEpoch(partition.groups().fenceEpoch(group));
     }

@@ -62,7 +62,9 @@ record ClusterGroupStorage(BrokerServices services, long term, String group, Sup
     var results =
         onThread(
             calls.commit(group, owner.get(), commits, Policy.AT_MOST_ONCE),
-            result -> new WriteResult(code(result.getError()), result.getFenceEpoch()));
+            result ->
+                new WriteResult(
+                    code(result.getError()), result.getFenceEpoch(), result.getStaged()));
     results.putAll(
         onThread(
             calls.erase(erase, erased, Policy.AT_MOST_ONCE),
@@ -100,15 +102,12 @@ record ClusterGroupStorage(BrokerServices services, long term, String group, Sup
 
   @Override
   public CompletableFuture<Boolean> confirm(long epoch) {
+    ConsumerGroupEntry entry = services.metadataGroup().state().groups().get(group);
+    boolean current = epoch == (entry == null ? 0 : entry.epoch());
     return services
         .metadataGroup()
         .confirmLeader(term)
-        .thenApplyAsync(
-            leading -> {
-              ConsumerGroupEntry entry = services.metadataGroup().state().groups().get(group);
-              return leading && epoch == (entry == null ? 0 : entry.epoch());
-            },
-            services.coordinators());
+        .thenApplyAsync(leading -> leading && current, services.coordinators());
   }
 
   private <T, R> Map<PartitionKey, CompletableFuture<R>> onThread(

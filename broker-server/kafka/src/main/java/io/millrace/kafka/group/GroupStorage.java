@@ -19,8 +19,13 @@ interface GroupStorage {
    * The result of a commit or an erasure in one partition.
    *
    * @param fenceEpoch the partition's fence epoch, or 0 if it is unknown
+   * @param staged whether an open transaction may still replace the offset
    */
-  record WriteResult(ErrorCode code, long fenceEpoch) {}
+  record WriteResult(ErrorCode code, long fenceEpoch, boolean staged) {
+    WriteResult(ErrorCode code, long fenceEpoch) {
+      this(code, fenceEpoch, false);
+    }
+  }
 
   /**
    * Appends to the metadata log. Returns the entry's index, or 0 unless it is known to be applied.
@@ -37,6 +42,6 @@ interface GroupStorage {
   /** Returns whether a partition seems to have a leader that this broker can reach. */
   boolean isAvailable(PartitionKey partition);
 
-  /** Completes with true if a majority confirms that the group's entry still has this epoch. */
+  /** Completes with true if a majority confirms that the entry had this epoch at the call. */
   CompletableFuture<Boolean> confirm(long epoch);
 }

@@ -21,6 +21,7 @@ import io.millrace.broker.common.Account;
 import io.millrace.broker.common.ByteBudget;
 import io.millrace.broker.common.Failure;
 import io.millrace.broker.common.FatalErrorHandler;
+import io.millrace.broker.config.BrokerConfig;
 import io.millrace.broker.group.GroupCoordinator;
 import io.millrace.broker.group.GroupService;
 import io.millrace.broker.group.Heartbeat;
@@ -77,6 +78,12 @@ final class KafkaCoordinator
 
   private static final long TICK_MILLIS = 100;
 
+  /** Suffices for a stable group, because each of its requests also handles the due timeouts. */
+  private static final long STABLE_TICK_MILLIS = 1000;
+
+  /** Unchanged offsets are written again this often in each retention time. */
+  private static final int RENEWALS = 100;
+
   /** Enough to remember the last commit in about 20,000 partitions. */
   private static final long KNOWN_OFFSET_BYTES = 4 << 20;
 
@@ -93,6 +100,12 @@ final class KafkaCoordinator
     private final Quota.Charge memory;
     private long expiryMillis = runtime.nowMillis() + EXPIRY_MILLIS;
     private boolean deleting;
+    private long renewedMillis = runtime.nowMillis();
+
+    /** When the group needs its next tick, unless its entry changes first. */
+    private long tickMillis;
+
+    private @Nullable ConsumerGroupEntry entryAtTick;
 
     private Group(String name) {
       this.name = name;
@@ -173,6 +186,15 @@ final class KafkaCoordinator
         grow(bytesWithoutMembers(List.of()) + bytes);
       } catch (LimitExceededException e) {
         throw rejection(Errors.GROUP_MAX_SIZE_REACHED, e);
+      }
+    }
+
+    /** Keeps a consumer that commits, but is no member and makes no progress, from expiring. */
+    void renewOffsetsIfDue() {
+      long retentionMillis = services.config().get(BrokerConfig.OFFSET_RETENTION_MILLIS);
+      if (retentionMillis > 0 && nowMillis() - renewedMillis >= retentionMillis / RENEWALS) {
+        renewedMillis = nowMillis();
+        replicated.requireRenewal();
       }
     }
 
@@ -285,6 +307,19 @@ final class KafkaCoordinator
                   .setGroupInstanceId(classic.groupInstanceId()));
     }
 
+    private void tick() {
+      membership.tick();
+      consumers.removeFormerMembers();
+      migration.tick();
+      recharge();
+      entryAtTick = entry();
+      boolean changing =
+          membership.isRebalancing()
+              || !replicated.isIdle()
+              || (membership.isBrokerAssigned() && !membership.isUnused());
+      tickMillis = isIdle() ? NEVER : nowMillis() + (changing ? 0 : STABLE_TICK_MILLIS);
+    }
+
     private boolean isIdle() {
       return !deleting && membership.isUnused() && consumers.isEmpty() && replicated.isIdle();
     }
@@ -303,7 +338,10 @@ final class KafkaCoordinator
   /** Whether {@link #expire} is in progress for some group. */
   private boolean expiring;
 
-  private boolean mayHaveNewGroups;
+  private boolean hasNewMetadata;
+
+  /** The earliest time at which some group needs a tick, or expires. */
+  private long dueMillis = NEVER;
 
   KafkaCoordinator(BrokerServices services) {
     this.services = services;
@@ -402,6 +440,9 @@ final class KafkaCoordinator
       return new Group(name);
     }
     group.membership.tick();
+    if (!group.isIdle()) {
+      tickSoon(group);
+    }
     return group;
   }
 
@@ -442,6 +483,7 @@ final class KafkaCoordinator
     }
 
     groups.put(name, group);
+    tickSoon(group);
     group.postponeExpiry();
     return group;
   }
@@ -459,9 +501,15 @@ final class KafkaCoordinator
     } else if (cached != null && entry != null) {
       cached.replicated.known.follow(entry);
     }
-    return runtime.term() != 0 && isStored(name)
-        ? groups.computeIfAbsent(name, Group::new)
-        : groups.get(name);
+    if (runtime.term() != 0 && isStored(name) && !groups.containsKey(name)) {
+      tickSoon(groups.computeIfAbsent(name, Group::new));
+    }
+    return groups.get(name);
+  }
+
+  private void tickSoon(Group group) {
+    group.tickMillis = 0;
+    dueMillis = 0;
   }
 
   private boolean isStored(String name) {
@@ -590,6 +638,7 @@ final class KafkaCoordinator
         .whenComplete(
             (done, failure) -> {
               expiring = false;
+              tickSoon(group);
               if (failure != null) {
                 FatalErrorHandler.reportIfError(failure);
                 LOG.debug("Postponing the expiry of group {}", group.name, failure);
@@ -605,32 +654,47 @@ final class KafkaCoordinator
 
   @Override
   public void metadataChanged() {
-    mayHaveNewGroups = true;
+    hasNewMetadata = true;
+    dueMillis = 0;
   }
 
   @Override
   public long dueMillis(long nowMillis) {
-    return groups.isEmpty() && !mayHaveNewGroups ? NEVER : nowMillis + TICK_MILLIS;
+    return Math.max(dueMillis, nowMillis + TICK_MILLIS);
   }
 
   @Override
   public void tick() {
-    mayHaveNewGroups = false;
-    // Reload stale groups and load stored ones, so that sessions expire even without requests.
-    List.copyOf(groups.keySet()).forEach(this::load);
-    state().groups().keySet().forEach(this::load);
-    groups.values().stream()
-        .filter(group -> group.isIdle() && !isStored(group.name))
-        .toList()
-        .forEach(group -> unload(group.name));
-    for (Group group : groups.values()) {
-      group.membership.tick();
-      group.consumers.removeFormerMembers();
-      group.migration.tick();
-      group.recharge();
-      if (!expiring && group.isIdle() && runtime.nowMillis() >= group.expiryMillis) {
+    long now = runtime.nowMillis();
+    boolean checksEntries = hasNewMetadata;
+    hasNewMetadata = false;
+    if (checksEntries) {
+      // Sessions must expire even in a group that gets no requests.
+      state().groups().keySet().stream()
+          .filter(name -> !groups.containsKey(name))
+          .forEach(this::load);
+    }
+    for (Group group : List.copyOf(groups.values())) {
+      if (now >= group.tickMillis || (checksEntries && group.entry() != group.entryAtTick)) {
+        tick(load(group.name));
+      }
+    }
+    dueMillis = NEVER;
+    for (Group group : List.copyOf(groups.values())) {
+      if (!expiring && now >= group.expiryMillis && group.isIdle()) {
         expire(group);
       }
+      // A group that is in use cannot expire before its next tick.
+      dueMillis =
+          Math.min(dueMillis, group.tickMillis == NEVER ? group.expiryMillis : group.tickMillis);
+    }
+  }
+
+  private void tick(@Nullable Group group) {
+    if (group != null && group.isIdle() && !isStored(group.name)) {
+      unload(group.name);
+    } else if (group != null) {
+      group.tick();
     }
   }
 

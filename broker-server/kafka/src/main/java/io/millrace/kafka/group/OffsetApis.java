@@ -131,6 +131,7 @@ record OffsetApis(KafkaCoordinator coordinator) {
         request.connection().id(),
         writes.offsets.keySet());
     group.reserveOffsets(writes.offsets.keySet());
+    group.renewOffsetsIfDue();
     return group.replicated;
   }
 

@@ -105,6 +105,7 @@ final class ReplicatedGroup {
 
   private boolean appending;
   private boolean needsNewEpoch = true;
+  private boolean renewal;
   private boolean closed;
 
   /**
@@ -182,9 +183,10 @@ final class ReplicatedGroup {
   CompletableFuture<Map<PartitionKey, Errors>> write(
       Map<PartitionKey, Optional<CommittedOffset>> offsets) {
     Map<PartitionKey, CompletableFuture<Errors>> results = new HashMap<>();
-    // Consumers commit all their partitions, including one that has made no progress since it
-    // failed.
-    Set<PartitionKey> unchanged = answerable(offsets.keySet());
+    // Consumers commit all their partitions, whether or not they have moved. An entry in flight
+    // leaves the epoch in doubt, so only unavailable partitions are spared then.
+    Set<PartitionKey> unchanged = answerable(offsets.keySet(), !renewal && !appending);
+    renewal = false;
     unchanged.removeIf(partition -> !known.get(partition).equals(offsets.get(partition)));
     CompletableFuture<Errors> confirmed = confirm(unchanged);
     for (var entry : offsets.entrySet()) {
@@ -227,7 +229,7 @@ final class ReplicatedGroup {
 
   private CompletableFuture<Offsets> readNow(Collection<PartitionKey> partitions) {
     var result = new Offsets(new HashMap<>(), new HashSet<>(), new HashSet<>());
-    Set<PartitionKey> answered = answerable(partitions);
+    Set<PartitionKey> answered = answerable(partitions, false);
     answered.forEach(
         partition ->
             known.get(partition).ifPresent(offset -> result.offsets().put(partition, offset)));
@@ -242,19 +244,18 @@ final class ReplicatedGroup {
             });
   }
 
-  /** Returns the unavailable partitions whose offsets are known, and are not about to change. */
-  private Set<PartitionKey> answerable(Collection<PartitionKey> partitions) {
+  /** Returns the partitions whose offsets are known, and are not about to change. */
+  private Set<PartitionKey> answerable(Collection<PartitionKey> partitions, boolean alsoAvailable) {
     return partitions.stream()
         .filter(
             each -> known.knows(each) && !waiting.containsKey(each) && !inFlight.containsKey(each))
-        .filter(each -> !storage.isAvailable(each))
+        .filter(each -> alsoAvailable || !storage.isAvailable(each))
         .collect(Collectors.toCollection(HashSet::new));
   }
 
   /**
-   * Checks that nobody else has written the partitions. To an isolated coordinator, they look
-   * unavailable while its successor commits to them. A new coordinator, a native member and a reset
-   * all change the entry first.
+   * Checks that nobody else has written the partitions, as the successor of an isolated coordinator
+   * would. A new coordinator, a native member and a reset all change the entry first.
    */
   private CompletableFuture<Errors> confirm(Set<PartitionKey> answered) {
     return answered.isEmpty()
@@ -355,7 +356,7 @@ final class ReplicatedGroup {
       needsNewEpoch = true;
     }
     Write write = inFlight.remove(partition);
-    if (requireNonNull(write).isStaged()) {
+    if (requireNonNull(write).isStaged() || result.staged()) {
       known.forget(partition); // Only the partition learns whether the offset takes effect.
     } else if (result.code() == ErrorCode.NONE && !closed) {
       known.remember(partition, write.offset);
@@ -383,6 +384,11 @@ final class ReplicatedGroup {
    */
   void requireNewEpoch() {
     needsNewEpoch = true;
+  }
+
+  /** Makes the next write store its unchanged offsets too, which shows that the group is in use. */
+  void requireRenewal() {
+    renewal = true;
   }
 
   boolean isIdle() {

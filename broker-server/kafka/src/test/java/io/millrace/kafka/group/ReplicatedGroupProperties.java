@@ -26,6 +26,7 @@ import java.util.Set;
 import java.util.TreeSet;
 import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
+import java.util.function.IntSupplier;
 import java.util.function.Supplier;
 import net.jqwik.api.Example;
 import net.jqwik.api.ForAll;
@@ -48,6 +49,9 @@ class ReplicatedGroupProperties {
     long index;
     boolean timesOut = true;
     boolean unreachable;
+    boolean staged;
+    boolean alwaysAvailable;
+    int commits;
 
     Cluster(Random random) {
       this.random = random;
@@ -114,7 +118,8 @@ class ReplicatedGroupProperties {
               0,
               Long.MAX_VALUE,
               Long.MAX_VALUE);
-      return new WriteResult(outcome.error(), outcome.after().fenceEpoch());
+      commits++;
+      return new WriteResult(outcome.error(), outcome.after().fenceEpoch(), staged);
     }
 
     @Override
@@ -132,7 +137,7 @@ class ReplicatedGroupProperties {
 
     @Override
     public boolean isAvailable(PartitionKey partition) {
-      return !unreachable && random.nextBoolean();
+      return alwaysAvailable || (!unreachable && random.nextBoolean());
     }
 
     @Override
@@ -242,6 +247,54 @@ class ReplicatedGroupProperties {
     if (!read.isCompletedExceptionally() && read.join().unknown().isEmpty()) {
       assertThat(read.join().offsets().get(PARTITION).offset())
           .isGreaterThanOrEqualTo(acknowledged.last());
+    }
+  }
+
+  @Example
+  void unchangedOffsetIsWrittenOnlyToRenewItOrWhileATransactionMayReplaceIt() {
+    Cluster cluster = new Cluster(new Random(1));
+    cluster.timesOut = false;
+    ReplicatedGroup group = cluster.load();
+    IntSupplier writesOfTenCommits =
+        () -> {
+          cluster.commits = 0;
+          for (int i = 0; i < 10; i++) {
+            Set<Long> acknowledged = new TreeSet<>();
+            commit(group, 7, acknowledged);
+            cluster.drain();
+            assertThat(acknowledged).containsExactly(7L);
+          }
+          return cluster.commits;
+        };
+
+    cluster.alwaysAvailable = true;
+    assertThat(writesOfTenCommits.getAsInt()).isEqualTo(1);
+    group.requireRenewal();
+    assertThat(writesOfTenCommits.getAsInt()).isEqualTo(1);
+    group.requireRenewal();
+    cluster.staged = true;
+    assertThat(writesOfTenCommits.getAsInt()).isEqualTo(10);
+  }
+
+  /** Offsets repeat and go back, so a commit that was wrongly skipped shows. */
+  @Property(tries = 200)
+  void acknowledgedCommitIsStoredWhetherOrNotItWasWritten(@ForAll long seed) {
+    Random random = new Random(seed);
+    Cluster cluster = new Cluster(random);
+    ReplicatedGroup group = cluster.load();
+    for (int step = 0; step < 100; step++) {
+      if (cluster.mustReload(group)) {
+        group = cluster.reload(group);
+      }
+      long offset = random.nextInt(2);
+      Set<Long> acknowledged = new TreeSet<>();
+      var done = commit(group, offset, acknowledged);
+      while (!done.isDone()) {
+        cluster.deliver();
+      }
+      if (!acknowledged.isEmpty()) {
+        assertThat(cluster.offset()).isEqualTo(offset);
+      }
     }
   }
 
