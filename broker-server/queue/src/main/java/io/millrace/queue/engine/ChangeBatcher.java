@@ -45,6 +45,10 @@ final class ChangeBatcher {
   private long committed;
   private long pendingBytes;
   private boolean inFlight;
+
+  /** Whether the last ack had a lease right behind it, which a linger would have caught. */
+  private boolean leaseFollows = true;
+
   private boolean closed;
 
   /**
@@ -101,14 +105,18 @@ final class ChangeBatcher {
    * receive   waits for that entry            receive   entry: 7 is finished, 8 is leased
    *           entry: 8 is leased
    * </pre>
+   *
+   * <p>A worker that waits for its ack first would pay the linger for each job. So after a linger
+   * in vain, there is none until a lease has had to wait for an entry.
    */
   void linger() {
-    if (lingering == null && pending.isEmpty()) {
+    if (leaseFollows && lingering == null && pending.isEmpty()) {
       lingering =
           thread.schedule(
               LINGER_MILLIS,
               () -> {
                 lingering = null;
+                leaseFollows = false;
                 flush();
               });
     }
@@ -116,6 +124,7 @@ final class ChangeBatcher {
 
   /** Lets the next {@link #flush} propose the changes. */
   void stopLingering() {
+    leaseFollows |= inFlight;
     if (lingering != null) {
       lingering.cancel(false);
       lingering = null;

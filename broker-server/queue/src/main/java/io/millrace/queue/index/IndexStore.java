@@ -45,6 +45,9 @@ public final class IndexStore implements AutoCloseable {
   private static final int RECORD_COST_BYTES = 256;
 
   @GuardedBy("this")
+  private final RowCache cache = new RowCache();
+
+  @GuardedBy("this")
   private final Map<Long, Table> persistent = new TreeMap<>();
 
   private final Path directory;
@@ -84,6 +87,11 @@ public final class IndexStore implements AutoCloseable {
   /** Returns an empty scratch table. */
   public synchronized Table newTable() {
     return new Table(++lastTableId);
+  }
+
+  /** Returns an empty scratch table for rows that are read and changed again and again. */
+  synchronized CachedTable newCachedTable() {
+    return new CachedTable(newTable());
   }
 
   /** Returns the persistent table with this name, which is empty if it is new or was lost. */
@@ -225,6 +233,38 @@ public final class IndexStore implements AutoCloseable {
     }
   }
 
+  /** A table behind the {@link RowCache}. */
+  final class CachedTable implements AutoCloseable {
+    private final Table table;
+
+    private CachedTable(Table table) {
+      this.table = table;
+    }
+
+    /** Returns the value, or null. */
+    long @Nullable [] get(long... key) {
+      return table.owner == null
+          ? null
+          : table.access(() -> cache().get(database(), table.id, key));
+    }
+
+    /** Sets a row, or deletes it if the value is null. */
+    void put(long[] key, long @Nullable [] value) {
+
+      table.perform(() -> cache().put(database(), table.id, key, value));
+    }
+
+    @Override
+    public void close() {
+      synchronized (IndexStore.this) {
+        if (table.owner != null) {
+          cache.forget(id -> id == table.id);
+        }
+      }
+      table.close();
+    }
+  }
+
   @GuardedBy("this")
   private void openOrCreate() throws IOException {
     try {
@@ -289,6 +329,7 @@ public final class IndexStore implements AutoCloseable {
 
   @GuardedBy("this")
   private void closeDatabase() {
+    cache.forget(id -> true);
     if (database != null) {
       database.close();
       database = null;
@@ -301,16 +342,24 @@ public final class IndexStore implements AutoCloseable {
     closeDatabase();
   }
 
-  private static byte[] encode(long tableId, long... tuple) {
+  static byte[] encode(long tableId, long... tuple) {
     ByteBuffer bytes = ByteBuffer.allocate(Long.BYTES * (1 + tuple.length));
-    bytes.asLongBuffer().put(tableId).put(tuple);
+    bytes.putLong(tableId);
+    for (long number : tuple) {
+      bytes.putLong(number);
+    }
     return bytes.array();
   }
 
-  private static long[] decode(byte[] bytes) {
+  static long[] decode(byte[] bytes) {
     long[] tuple = new long[bytes.length / Long.BYTES - 1];
     ByteBuffer.wrap(bytes).asLongBuffer().get(1, tuple);
     return tuple;
+  }
+
+  /** Call this only in an operation of a table, which holds the lock. */
+  private synchronized RowCache cache() {
+    return cache;
   }
 
   /** Call this only while the database is open. */

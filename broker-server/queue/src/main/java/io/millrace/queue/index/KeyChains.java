@@ -1,29 +1,50 @@
 package io.millrace.queue.index;
 
-/** The unfinished records of each key, as linked lists on disk. Not thread-safe. */
-final class KeyChains implements AutoCloseable {
+import static java.util.Objects.requireNonNullElse;
+import static java.util.Objects.requireNonNullElseGet;
 
+import java.util.Arrays;
+
+/**
+ * The unfinished records of each key, as linked lists on disk.
+ *
+ * <p>Records are indexed and finished roughly in the order of their offsets. So the links of
+ * neighbouring offsets share a row, which is written and read once for all of them. A link is two
+ * numbers:
+ *
+ * <pre>
+ * 0, 0                 the record is in no list
+ * offset, 0            its successor
+ * hash, odd number     it is the last of the key with this hash
+ * </pre>
+ *
+ * <p>Not thread-safe.
+ */
+final class KeyChains implements AutoCloseable {
   static final long NONE = -1;
 
-  /** Maps a key's hash to the offset of its last record. */
-  private final IndexStore.Table tails;
+  private static final int LINKS_PER_ROW = 16;
+  private static final long[] NO_LINKS = new long[2 * LINKS_PER_ROW];
 
-  /** Maps an offset to its successor (one long) or, for a tail, to the key's hash (two longs). */
-  private final IndexStore.Table links;
+  /** Maps a key's hash to the offset of its last record. */
+  private final IndexStore.CachedTable tails;
+
+  private final IndexStore.CachedTable links;
 
   KeyChains(IndexStore store) {
-    tails = store.newTable();
-    links = store.newTable();
+    tails = store.newCachedTable();
+    links = store.newCachedTable();
   }
 
   /** Appends a record to its key's list. Returns whether an earlier record is unfinished. */
   boolean append(long[] keyHash, long offset) {
-    long[] tail = tails.get(keyHash);
+    long[] key = {keyHash[0], keyHash[1] | 1};
+    long[] tail = tails.get(key);
     if (tail != null) {
-      links.put(tail, offset);
+      setLink(tail[0], offset, 0);
     }
-    tails.put(keyHash, offset);
-    links.put(new long[] {offset}, keyHash);
+    tails.put(key, new long[] {offset});
+    setLink(offset, key[0], key[1]);
     return tail != null;
   }
 
@@ -31,16 +52,30 @@ final class KeyChains implements AutoCloseable {
    * Removes the head of a list, if the record is in one. Returns the new head, or {@link #NONE}.
    */
   long removeHead(long offset) {
-    long[] link = links.get(offset);
-    if (link == null) {
+    long[] row = requireNonNullElse(links.get(offset / LINKS_PER_ROW), NO_LINKS);
+    long first = row[positionOf(offset)];
+    long second = row[positionOf(offset) + 1];
+    if (first == 0 && second == 0) {
       return NONE;
     }
-    links.delete(offset);
-    if (link.length == 1) {
-      return link[0];
+    setLink(offset, 0, 0);
+    if (second == 0) {
+      return first;
     }
-    tails.delete(link);
+    tails.put(new long[] {first, second}, null);
     return NONE;
+  }
+
+  private void setLink(long offset, long first, long second) {
+    long[] key = {offset / LINKS_PER_ROW};
+    long[] row = requireNonNullElseGet(links.get(key), NO_LINKS::clone);
+    row[positionOf(offset)] = first;
+    row[positionOf(offset) + 1] = second;
+    links.put(key, first == 0 && Arrays.equals(row, NO_LINKS) ? null : row);
+  }
+
+  private static int positionOf(long offset) {
+    return 2 * (int) (offset % LINKS_PER_ROW);
   }
 
   @Override

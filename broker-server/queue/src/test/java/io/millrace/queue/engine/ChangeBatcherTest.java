@@ -5,6 +5,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import io.millrace.broker.common.BrokerExecutors;
 import io.millrace.broker.common.FatalErrorHandler;
+import io.millrace.broker.common.Status;
 import io.millrace.queue.message.Change;
 import io.millrace.queue.message.QueueEntry;
 import io.millrace.queue.state.QueueState;
@@ -53,6 +54,32 @@ class ChangeBatcherTest {
         });
 
     assertThat(log.poll(30, SECONDS).getChangesList()).containsExactly(ACK);
+  }
+
+  @Test
+  void ackDoesNotLingerAfterALingerInVain() throws InterruptedException {
+    var committing =
+        new ChangeBatcher(
+            (entry, done) -> done.accept(Status.OK),
+            1,
+            thread,
+            status -> log.add(QueueEntry.getDefaultInstance()));
+    Runnable ack =
+        () -> {
+          committing.linger();
+          committing.add(ACK);
+          committing.flush();
+        };
+    thread.execute(ack);
+    assertThat(log.poll(30, SECONDS)).isNotNull();
+    thread.execute(
+        () -> {
+          ack.run();
+          thread.execute(() -> log.add(QueueEntry.newBuilder().setQueueId(2).build()));
+        });
+    assertThat(log.poll(30, SECONDS).getQueueId())
+        .as("the commit comes before a later task")
+        .isZero();
   }
 
   @Test
