@@ -20,6 +20,7 @@ import io.millrace.broker.peer.FailureDetector;
 import io.millrace.broker.peer.KnownPeers;
 import io.millrace.broker.peer.PeerNetwork;
 import io.millrace.broker.raft.RaftSettings;
+import io.millrace.broker.raft.flow.CatchUpRate;
 import io.millrace.broker.raft.flow.SendBudgets;
 import io.millrace.broker.raft.storage.HardStateLostException;
 import io.millrace.broker.raft.storage.HardStateStore;
@@ -120,7 +121,10 @@ final class RaftLayer {
                 context.diskLane,
                 new SendBudgets(
                     Platform.current().maxHeapBytes(), context.scheduler, context.meters),
-                RateThrottler.ofSystem(config.get(BrokerConfig.CATCHUP_BYTES_PER_SECOND)),
+                new CatchUpRate(
+                    RateThrottler.ofSystem(config.get(BrokerConfig.CATCHUP_BYTES_PER_SECOND)),
+                    !config.isSet(BrokerConfig.CATCHUP_BYTES_PER_SECOND),
+                    Platform.current()::nanoTime),
                 directory.unsyncedBytesMayBeLost()),
             replicaLocator,
             context.meters);

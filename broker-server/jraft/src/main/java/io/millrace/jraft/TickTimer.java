@@ -202,6 +202,11 @@ public final class TickTimer {
     return run != null && run.alone && run.atEnd.add(action);
   }
 
+  /** Returns whether the caller is a timer task, or an action that one has deferred. */
+  public static boolean isInTask() {
+    return CURRENT.get() != null;
+  }
+
   /** The deferred actions of one chunk. Confined to the thread that runs it. */
   private static final class Run {
     final boolean alone;

@@ -32,6 +32,7 @@ public final class RaftPools {
 
   private static final Executor STATE = newPool(64);
   private static final Executor PROPOSALS = newPool(32);
+  private static final Executor CONFIRMATIONS = newPool(32);
   private static final Executor CALLBACKS = newDedicatedPool("raft-callback", 64);
   private static final Executor HEARTBEATS = newDedicatedPool("raft-heartbeat", 16);
   private static final Executor TIMERS = newDedicatedPool("raft-timer", 16);
@@ -105,6 +106,11 @@ public final class RaftPools {
   /** Handles responses to vote requests and other control RPCs. Tasks may block. */
   public static Executor callbacks() {
     return CALLBACKS;
+  }
+
+  /** Sends the heartbeats that a caller waits for. Those of one request then share a frame. */
+  public static Executor confirmations() {
+    return CONFIRMATIONS;
   }
 
   /** Handles heartbeat responses, so that other work cannot delay a lease renewal. */

@@ -20,7 +20,7 @@ import org.jspecify.annotations.Nullable;
  */
 public final class LeaderAnnouncer implements LeaderDirectory.Listener, AutoCloseable {
 
-  /** Batching delay, so that many simultaneous elections cause few messages. */
+  /** The least time between two announcements, so that a wave of elections causes few. */
   public static final long BATCH_MILLIS = 5;
 
   public static final long REPEAT_MILLIS = 5000;
@@ -47,6 +47,9 @@ public final class LeaderAnnouncer implements LeaderDirectory.Listener, AutoClos
 
   @GuardedBy("this")
   private Scheduler.@Nullable Scheduled repeat;
+
+  @GuardedBy("this")
+  private long nextFlushMillis = Long.MIN_VALUE;
 
   @GuardedBy("this")
   private boolean closed;
@@ -86,7 +89,8 @@ public final class LeaderAnnouncer implements LeaderDirectory.Listener, AutoClos
       lost = true;
     }
     if (flush == null) {
-      flush = scheduler.schedule(BATCH_MILLIS, this::flush);
+      long now = scheduler.nowMillis();
+      flush = scheduler.schedule(Math.max(now, nextFlushMillis) - now, this::flush);
     }
   }
 
@@ -94,6 +98,7 @@ public final class LeaderAnnouncer implements LeaderDirectory.Listener, AutoClos
     LeaderAnnouncement announcement;
     synchronized (this) {
       flush = null;
+      nextFlushMillis = scheduler.nowMillis() + BATCH_MILLIS;
       if (closed) {
         return;
       }

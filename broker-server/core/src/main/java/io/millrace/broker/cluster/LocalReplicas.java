@@ -66,8 +66,11 @@ public interface LocalReplicas {
   /** Stops a replica, durably quarantines its directory and clears {@link #markNotStarted}. */
   void stopAndQuarantine(ReplicaId id) throws IOException;
 
-  /** Stops a replica of a deleted topic and deletes all its files, including quarantined ones. */
-  void stopAndDelete(ReplicaId id) throws IOException;
+  /**
+   * Stops replicas of deleted topics and deletes all their files, including quarantined ones. They
+   * share their fsyncs. After a failure, any of them may be left.
+   */
+  void stopAndDelete(Collection<ReplicaId> ids) throws IOException;
 
   /**
    * Stops a replica that left its Raft group and deletes its directory and hard state. Never called

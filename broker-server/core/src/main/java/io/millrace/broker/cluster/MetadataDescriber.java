@@ -22,14 +22,33 @@ import io.millrace.protocol.message.ReplicaMembership;
 import io.millrace.protocol.message.ResponseContext;
 import io.millrace.protocol.message.TopicInfo;
 import java.util.LinkedHashSet;
+import java.util.Map;
 import java.util.Objects;
+import java.util.stream.Collectors;
 
 /** Serves metadata requests from the local state. Thread-safe. */
-record MetadataDescriber(
-    LocalBroker self,
-    MetadataRaftGroup metadataGroup,
-    LeaderDirectory leaders,
-    BrokerLiveness liveness) {
+final class MetadataDescriber {
+  /** The number of partition replicas on each broker, in one state. */
+  private record Counts(MetadataState state, Map<Integer, Long> replicas) {}
+
+  private final LocalBroker self;
+  private final MetadataRaftGroup metadataGroup;
+  private final LeaderDirectory leaders;
+  private final BrokerLiveness liveness;
+
+  /** Every response has these, so counting anew would make each cost as much as all topics. */
+  private volatile Counts counts = new Counts(MetadataState.EMPTY, Map.of());
+
+  MetadataDescriber(
+      LocalBroker self,
+      MetadataRaftGroup metadataGroup,
+      LeaderDirectory leaders,
+      BrokerLiveness liveness) {
+    this.self = self;
+    this.metadataGroup = metadataGroup;
+    this.leaders = leaders;
+    this.liveness = liveness;
+  }
 
   /**
    * Returns whether this broker is receiving metadata updates. An isolated broker must not tell
@@ -81,18 +100,26 @@ record MetadataDescriber(
     return response.build();
   }
 
+  private Map<Integer, Long> replicaCounts(MetadataState state) {
+    Counts known = counts;
+    if (known.state != state) {
+      var replicas =
+          state.topics().stream()
+              .flatMap(topic -> topic.partitions().stream())
+              .flatMap(partition -> partition.replicas().stream())
+              .collect(Collectors.groupingBy(ReplicaEntry::broker, Collectors.counting()));
+      known = new Counts(state, replicas);
+      counts = known;
+    }
+    return known.replicas;
+  }
+
   private BrokerInfo describe(MetadataState state, BrokerEntry broker) {
-    int replicas = 0;
     // The Raft configuration may still contain a voter that the target has dropped.
     boolean voter = metadataGroup.memberBrokers().contains(broker.id());
-    for (RaftGroupId key : state.raftGroupIds()) {
-      for (ReplicaEntry replica : state.existingRaftGroup(key).replicas()) {
-        boolean here = replica.broker() == broker.id();
-        if (here && key.isMetadata()) {
-          voter |= replica.role() != ReplicaEntry.Role.LEARNER;
-        } else if (here) {
-          replicas++;
-        }
+    if (state.metadataGroup() != null) {
+      for (ReplicaEntry replica : state.metadataGroup().replicas()) {
+        voter |= replica.broker() == broker.id() && replica.role() != ReplicaEntry.Role.LEARNER;
       }
     }
     return BrokerInfo.newBuilder()
@@ -102,7 +129,7 @@ record MetadataDescriber(
         .setIncarnation(broker.incarnation().toString())
         .setReachable(liveness.isReachable(broker.id()))
         .setDraining(broker.draining())
-        .setReplicas(replicas)
+        .setReplicas(replicaCounts(state).getOrDefault(broker.id(), 0L).intValue())
         .setMetadataVoter(voter)
         .setRack(broker.rack())
         .setVersion(broker.version())

@@ -83,6 +83,9 @@ public final class Reconciler {
   /** Number of directories created between checks for shutdown. */
   private static final int CREATE_BATCH_SIZE = 64;
 
+  /** Number of replicas that are deleted together. A new topic may wait for that many. */
+  private static final int DELETE_BATCH_SIZE = 16;
+
   /**
    * After this time, the deletion of topics gives way to newer metadata, and continues in the next
    * pass. Otherwise a new topic would wait until hundreds of old partitions are deleted.
@@ -151,7 +154,7 @@ public final class Reconciler {
     List<ReplicaId> removed = removedHere(state);
     report(
         "removed",
-        current ? delete(removed, local::discard, () -> false) : List.of(),
+        current ? delete(removed, 1, ids -> local.discard(ids.get(0)), () -> false) : List.of(),
         MetadataCommands::replicasRemoved);
 
     Set<ReplicaId> running = local.running();
@@ -180,7 +183,7 @@ public final class Reconciler {
         () -> nowMillis.getAsLong() >= untilMillis && metadata.state().index() > state.index();
     report(
         "removed",
-        delete(deleted, this::deleteWithTopic, givesWay),
+        delete(deleted, DELETE_BATCH_SIZE, this::deleteWithTopic, givesWay),
         MetadataCommands::replicasRemoved);
     if (current && !stopped) {
       quarantineUnknown(state, directories);
@@ -419,24 +422,33 @@ public final class Reconciler {
   }
 
   private interface Deletion {
-    void delete(ReplicaId id) throws IOException;
+    void delete(List<ReplicaId> ids) throws IOException;
   }
 
-  /** Deletes replicas until it has to give way, and returns those to report as removed. */
+  /**
+   * Deletes replicas until it has to give way, and returns those to report as removed. A batch that
+   * fails is repeated one by one, so that a bad directory does not keep the others.
+   */
   private List<ReplicaId> delete(
-      Collection<ReplicaId> replicas, Deletion deletion, BooleanSupplier givesWay) {
+      Collection<ReplicaId> replicas, int batchSize, Deletion deletion, BooleanSupplier givesWay) {
+    List<ReplicaId> due =
+        replicas.stream()
+            .filter(id -> !reported.containsKey(id) && retries.isDue(id, nowMillis.getAsLong()))
+            .toList();
     List<ReplicaId> deleted = new ArrayList<>();
-    for (ReplicaId id : replicas) {
-      if (stopped || givesWay.getAsBoolean()) {
-        break;
-      }
-      if (!reported.containsKey(id) && retries.isDue(id, nowMillis.getAsLong())) {
-        try {
-          deletion.delete(id);
-          notStarted.remove(id);
-          deleted.add(id);
-        } catch (IOException | RuntimeException e) {
-          failed(id, "cannot remove the replica: " + e.getMessage(), e);
+    for (int from = 0;
+        from < due.size() && !stopped && !givesWay.getAsBoolean();
+        from += batchSize) {
+      List<ReplicaId> batch = due.subList(from, Math.min(due.size(), from + batchSize));
+      try {
+        deletion.delete(batch);
+        batch.forEach(notStarted::remove);
+        deleted.addAll(batch);
+      } catch (IOException | RuntimeException e) {
+        if (batch.size() == 1) {
+          failed(batch.get(0), "cannot remove the replica: " + e.getMessage(), e);
+        } else {
+          deleted.addAll(delete(batch, 1, deletion, givesWay));
         }
       }
     }
@@ -461,11 +473,11 @@ public final class Reconciler {
     return here;
   }
 
-  private void deleteWithTopic(ReplicaId id) throws IOException {
-    if (local.directory(id) == DirectoryState.FOREIGN) {
+  private void deleteWithTopic(List<ReplicaId> ids) throws IOException {
+    if (ids.stream().anyMatch(id -> local.directory(id) == DirectoryState.FOREIGN)) {
       throw new IOException("its directory belongs to another replica; move the directory away");
     }
-    local.stopAndDelete(id);
+    local.stopAndDelete(ids);
   }
 
   /**

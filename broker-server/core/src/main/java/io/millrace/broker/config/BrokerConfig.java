@@ -308,7 +308,7 @@ public final class BrokerConfig {
               config -> 16L * MIB * Platform.current().processors()),
           "Rate at which this broker sends its backlog to lagging followers, in addition to new"
               + " records. A follower that a commit waits for is exempt. Minimum: 64 KiB."
-              + " Default: 16 MiB per processor.");
+              + " Default: as fast as the acks stay prompt, and at least 16 MiB per processor.");
   public static final ConfigKey<Long> RESYNC_BYTES_PER_SECOND =
       define(
           withDefault("resync.bytes.per.second", size(64 * KIB), 100L * MIB),

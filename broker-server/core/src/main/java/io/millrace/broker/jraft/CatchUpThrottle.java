@@ -1,13 +1,13 @@
 package io.millrace.broker.jraft;
 
 import com.alipay.sofa.jraft.rpc.RpcRequests.AppendEntriesRequest;
-import io.millrace.broker.io.RateThrottler;
+import io.millrace.broker.raft.flow.CatchUpRate;
 import io.millrace.broker.raft.flow.SendBudget;
 import java.util.concurrent.TimeUnit;
 
 /**
- * Applies {@code catchup.bytes.per.second} to one follower, so that a backlog on a fast link does
- * not take the CPU and the disk from the producers.
+ * Applies the {@link CatchUpRate} to one follower, so that a backlog on a fast link does not take
+ * the CPU and the disk from the producers.
  *
  * <p>Only entries that reduce the lag count towards the limit. The follower therefore catches up
  * even if producers write faster than the limit. Not thread-safe.
@@ -17,7 +17,7 @@ final class CatchUpThrottle {
   /** A follower may run this far ahead of the limit, because a pause ends only at a recheck. */
   static final long BURST_MILLIS = 2 * SendBudget.RECHECK_MILLIS;
 
-  private final RateThrottler rate;
+  private final CatchUpRate rate;
 
   /** The smallest lag since the last interruption, in entries. */
   private long minLag = Long.MAX_VALUE;
@@ -25,7 +25,7 @@ final class CatchUpThrottle {
   private long pausedUntilMillis = Long.MIN_VALUE;
 
   /** All followers of a broker's leaders share the {@code rate}. */
-  public CatchUpThrottle(RateThrottler rate) {
+  public CatchUpThrottle(CatchUpRate rate) {
     this.rate = rate;
   }
 

@@ -10,6 +10,7 @@ import com.alipay.sofa.jraft.entity.Task;
 import com.alipay.sofa.jraft.rpc.RpcResponseClosureAdapter;
 import com.alipay.sofa.jraft.util.Utils;
 import io.millrace.broker.common.Failure;
+import io.millrace.broker.common.Platform;
 import io.millrace.broker.common.Probe;
 import io.millrace.broker.common.Status;
 import io.millrace.broker.raft.ProposalCallback;
@@ -103,7 +104,9 @@ public final class JRaftNode implements RaftNode {
     NodeOptionsFactory.apply(options, context.settings());
     options.readTimeoutsFrom(policy::electionTimeoutMillis, policy::stepDownTimeoutMillis);
     options.setServiceFactory(new ReplicaStorages(storage, snapshots, hardState));
-    options.setFsm(new StateMachineBridge(listener, prefixSnapshots, replica::stepDownAndRestart));
+    options.setFsm(
+        new StateMachineBridge(
+            listener, prefixSnapshots, replica::stepDownAndRestart, view::acknowledged));
     // A joining replica reads its configuration from the log it copied from the leader.
     options.setInitialConf(
         new Configuration(PeerIds.of(spec.isInitialVoter() ? spec.initialVoters() : List.of())));
@@ -143,7 +146,9 @@ public final class JRaftNode implements RaftNode {
 
   @Override
   public void propose(ByteBuffer batch, long expectedTerm, ProposalCallback callback) {
-    Task task = new Task(batch, new StateMachineBridge.ProposalClosure(callback));
+    Task task =
+        new Task(
+            batch, new StateMachineBridge.ProposalClosure(callback, Platform.current().nanoTime()));
     task.setExpectedTerm(expectedTerm);
     if (!NodeHooks.propose(impl, task)) {
       callback.failed(new ProposalFailure(true, "the replica has stopped"));

@@ -15,7 +15,15 @@ enum Lane {
   ENTRIES,
   /** The requests with which a leader finds out where a follower's log ends. */
   PROBES,
-  HEARTBEATS;
+
+  /** The periodic heartbeats, for which nobody waits. */
+  HEARTBEATS,
+
+  /**
+   * The heartbeats that confirm a leader for a read, or announce a commit. They look like the
+   * others, so {@link #of} never returns this lane.
+   */
+  CONFIRMATIONS;
 
   /** Uses JRaft's definition: a heartbeat has no data field, whereas a probe has an empty one. */
   static Lane of(Object request) {
@@ -34,6 +42,6 @@ enum Lane {
 
   /** Returns how many messages one task handles in a row. That many can wait for a busy group. */
   int messagesPerTask() {
-    return this == HEARTBEATS ? 16 : 1;
+    return this == HEARTBEATS || this == CONFIRMATIONS ? 16 : 1;
   }
 }

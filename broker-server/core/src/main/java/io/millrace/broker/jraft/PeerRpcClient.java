@@ -24,6 +24,7 @@ import io.millrace.broker.log.FsyncPolicy;
 import io.millrace.broker.peer.PeerNetwork;
 import io.millrace.broker.peer.PeerRequestException;
 import io.millrace.broker.raft.RaftMember;
+import io.millrace.jraft.TickTimer;
 import io.millrace.pools.RaftPools;
 import io.millrace.protocol.message.ElectionStep.Kind;
 import java.util.Collection;
@@ -133,7 +134,7 @@ final class PeerRpcClient implements RpcClient {
       InvokeCallback callback,
       long timeoutMs) {
     int brokerId = PeerIds.brokerOf(endpoint);
-    Lane lane = Lane.of(request);
+    Lane lane = laneOf(request);
     Executor pool = poolOf(brokerId, lane);
     InvokeCallback called = new OnSharedPool(callback, pool);
     try {
@@ -145,11 +146,17 @@ final class PeerRpcClient implements RpcClient {
     }
   }
 
+  /** A heartbeat that no timer has sent has a caller waiting for it. */
+  private static Lane laneOf(Object request) {
+    Lane lane = Lane.of(request);
+    return lane == Lane.HEARTBEATS && !TickTimer.isInTask() ? Lane.CONFIRMATIONS : lane;
+  }
+
   /** Chooses the pool for the response callback, which may block. */
   private static Executor poolOf(int brokerId, Lane lane) {
     return switch (lane) {
       case ELECTIONS -> RaftPools.callbacks();
-      case HEARTBEATS -> RaftPools.heartbeats();
+      case HEARTBEATS, CONFIRMATIONS -> RaftPools.heartbeats();
       case ENTRIES, PROBES -> RaftPools.entriesTo(brokerId);
     };
   }
@@ -183,7 +190,8 @@ final class PeerRpcClient implements RpcClient {
       case ELECTIONS -> observedElection(brokerId, request, callback);
       case ENTRIES -> observedEntries((AppendEntriesRequest) request, callback);
       case PROBES -> observedProbe(request, callback);
-      case HEARTBEATS -> observedHeartbeat(brokerId, (AppendEntriesRequest) request, callback);
+      case HEARTBEATS, CONFIRMATIONS ->
+          observedHeartbeat(brokerId, (AppendEntriesRequest) request, callback);
     };
   }
 

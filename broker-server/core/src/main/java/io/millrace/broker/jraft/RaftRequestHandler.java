@@ -18,6 +18,7 @@ import com.alipay.sofa.jraft.rpc.RpcRequests.TimeoutNowResponse;
 import com.google.protobuf.Message;
 import io.millrace.broker.common.Failure;
 import io.millrace.broker.common.Mark;
+import io.millrace.broker.common.Platform;
 import io.millrace.broker.common.Probe;
 import io.millrace.broker.io.DiskSpace;
 import io.millrace.broker.raft.RaftMember;
@@ -55,6 +56,9 @@ record RaftRequestHandler(
 
     /** The log now reaches the commit index of a request. */
     void caughtUp();
+
+    /** Entries that a commit may be waiting for are stored. They arrived at the given time. */
+    void acknowledged(long startNanos);
   }
 
   @Override
@@ -111,11 +115,15 @@ record RaftRequestHandler(
       AppendEntriesRequest request, Consumer<Message> responder) {
     int count = request.getEntriesCount();
     long lastIndex = request.getPrevLogIndex() + count;
+    long startNanos = Platform.current().nanoTime();
     return response -> {
       if (response instanceof AppendEntriesResponse result && result.getSuccess()) {
         if (count > 0) {
           long term = request.getEntries(count - 1).getTerm();
           Probe.current().acknowledges(request.getGroupId(), request.getPeerId(), lastIndex, term);
+        }
+        if (count > 0 && lastIndex > request.getCommittedIndex()) {
+          observer.acknowledged(startNanos);
         }
         if (lastIndex >= request.getCommittedIndex()) {
           observer.caughtUp();

@@ -47,7 +47,10 @@ public final class RaftTransport implements AutoCloseable {
     PeerSendQueue.Link to(int brokerId, PeerChannel channel);
   }
 
-  /** How long a heartbeat, or a response on the control connection, waits for others. */
+  /**
+   * How long a periodic heartbeat waits for others. A response on the control connection waits as
+   * long, but only for a slow group whose request was in the same frame.
+   */
   static final int WINDOW_MILLIS = 5;
 
   /** Votes block on a shared fsync, so many simultaneous elections briefly need many threads. */
@@ -112,7 +115,7 @@ public final class RaftTransport implements AutoCloseable {
 
   private Executor flusherOf(Lane lane) {
     return switch (lane) {
-      case ENTRIES -> flushPool;
+      case ENTRIES, CONFIRMATIONS -> flushPool;
       case ELECTIONS, PROBES -> flush -> flushAfter(0, flush);
       case HEARTBEATS ->
           flush -> {

@@ -80,6 +80,14 @@ final class ReplicaView
     listener.caughtUp();
   }
 
+  /** The metadata group is left out, because a returning broker itself makes it busy. */
+  @Override
+  public void acknowledged(long startNanos) {
+    if (!replica.isReadOnFollowers()) {
+      node.context.catchUpRate().acknowledged(startNanos);
+    }
+  }
+
   @Override
   public void began() {
     replica.electionPolicy().campaignBegan();

@@ -13,12 +13,13 @@ import io.millrace.broker.raft.ProposalCallback;
 import io.millrace.broker.raft.ProposalFailure;
 import io.millrace.broker.replica.RaftNode;
 import java.util.function.Consumer;
+import java.util.function.LongConsumer;
 
 /** Translates JRaft's state machine callbacks for a {@link RaftNode.Listener}. */
 final class StateMachineBridge extends StateMachineAdapter {
 
   /** Carries a {@link ProposalCallback} through JRaft. */
-  record ProposalClosure(ProposalCallback callback) implements Closure {
+  record ProposalClosure(ProposalCallback callback, long startNanos) implements Closure {
 
     /**
      * Called only on failure. JRaft reports EBUSY before appending, for a full queue or a
@@ -34,9 +35,17 @@ final class StateMachineBridge extends StateMachineAdapter {
   private final RaftNode.Listener listener;
   private final PrefixSnapshots snapshots;
   private final Consumer<String> onError;
+  private final LongConsumer onCommitted;
 
+  /**
+   * {@code onCommitted} receives the start time of each of this leader's proposals that commits.
+   */
   StateMachineBridge(
-      RaftNode.Listener listener, PrefixSnapshots snapshots, Consumer<String> onError) {
+      RaftNode.Listener listener,
+      PrefixSnapshots snapshots,
+      Consumer<String> onError,
+      LongConsumer onCommitted) {
+    this.onCommitted = onCommitted;
     this.listener = listener;
     this.snapshots = snapshots;
     this.onError = onError;
@@ -52,9 +61,12 @@ final class StateMachineBridge extends StateMachineAdapter {
         });
   }
 
-  private static RaftNode.Entry entryAt(Iterator iterator) {
-    ProposalCallback callback =
-        iterator.done() instanceof ProposalClosure proposal ? proposal.callback : null;
+  private RaftNode.Entry entryAt(Iterator iterator) {
+    ProposalCallback callback = null;
+    if (iterator.done() instanceof ProposalClosure proposal) {
+      callback = proposal.callback;
+      onCommitted.accept(proposal.startNanos);
+    }
     return new RaftNode.Entry(
         iterator.getIndex(), iterator.getTerm(), iterator.getData(), callback);
   }

@@ -5,9 +5,9 @@ import io.millrace.broker.common.Scheduler;
 import io.millrace.broker.io.Disk;
 import io.millrace.broker.io.DiskLane;
 import io.millrace.broker.io.DiskSpace;
-import io.millrace.broker.io.RateThrottler;
 import io.millrace.broker.peer.PeerNetwork;
 import io.millrace.broker.raft.RaftSettings;
+import io.millrace.broker.raft.flow.CatchUpRate;
 import io.millrace.broker.raft.flow.SendBudgets;
 import io.millrace.broker.raft.storage.HardStateStore;
 
@@ -29,5 +29,5 @@ public record RaftContext(
     DiskSpace diskSpace,
     DiskLane diskLane,
     SendBudgets sendBudgets,
-    RateThrottler catchUpRate,
+    CatchUpRate catchUpRate,
     boolean rebooted) {}

@@ -85,7 +85,9 @@ public final class Replica implements RaftGroup {
     this.members = new ReplicaMembers(spec, node, configurations, context.network(), timeout);
     this.rounds =
         new QuorumRounds(
-            done -> members.confirm(leaderTerm, done), RaftPools.callbacks(), context.scheduler());
+            done -> members.confirm(leaderTerm, done),
+            RaftPools.confirmations(),
+            context.scheduler());
     this.electionPolicy = ElectionAdapter.newPolicy(this, context);
   }
 
@@ -148,6 +150,11 @@ public final class Replica implements RaftGroup {
   /** Returns the index of the last applied entry, including configuration entries. */
   public long raftAppliedIndex() {
     return node.appliedIndex();
+  }
+
+  /** Writes no further checkpoint, not even a final one. */
+  public void stopCheckpoints() {
+    applier.checkpointer.stop();
   }
 
   /** Stops the node, which writes a final checkpoint if it is healthy, and closes the log. */

@@ -19,7 +19,7 @@ final class ReplicaApplier implements RaftNode.Listener {
   final ReplicaStateMachine stateMachine;
   private final Replica replica;
   private final StateMachineFactory observer;
-  private final Checkpointer checkpointer;
+  final Checkpointer checkpointer;
   private volatile long appliedIndex;
   private long appliedTerm;
   private long appliedBytes;
@@ -93,7 +93,7 @@ final class ReplicaApplier implements RaftNode.Listener {
   /** See {@link ReplicaStateMachine#isReadOnFollowers}. Any thread may call this. */
   private void announceCommitIndex() {
     if (stateMachine.isReadOnFollowers() && replica.isLeader()) {
-      RaftPools.callbacks().execute(replica.members()::sendHeartbeats);
+      RaftPools.confirmations().execute(replica.members()::sendHeartbeats);
     }
   }
 

@@ -190,7 +190,11 @@ final class FakeReplicas implements LocalReplicas {
   }
 
   @Override
-  public void stopAndDelete(ReplicaId id) {
+  public void stopAndDelete(Collection<ReplicaId> ids) {
+    ids.forEach(this::stopAndDelete);
+  }
+
+  private void stopAndDelete(ReplicaId id) {
     onDelete.run();
     point();
     running.remove(id);

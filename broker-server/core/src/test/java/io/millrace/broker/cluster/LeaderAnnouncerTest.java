@@ -35,7 +35,12 @@ class LeaderAnnouncerTest {
   }
 
   @Test
-  void batchesNewLeaders() {
+  void announcesTheFirstLeaderAtOnceAndBatchesThoseThatFollow() {
+    directory.localStarted(TOPIC, 9, 5);
+    scheduler.advance(0);
+    assertThat(sent).hasSize(2);
+    sent.clear();
+
     directory.localStarted(TOPIC, 0, 5);
     scheduler.advance(2);
     directory.localStarted(TOPIC, 1, 6);

@@ -23,6 +23,7 @@ import com.alipay.sofa.jraft.storage.LogManager.NewLogCallback;
 import com.alipay.sofa.jraft.util.ThreadId;
 import io.millrace.broker.cluster.ManualScheduler;
 import io.millrace.broker.io.RateThrottler;
+import io.millrace.broker.raft.flow.CatchUpRate;
 import io.millrace.broker.raft.flow.SendBudget;
 import io.millrace.jraft.Fakes;
 import java.nio.ByteBuffer;
@@ -261,7 +262,12 @@ class FlowControlTest {
       replicator = Replicator.start(options, raft);
       var leader = new FollowerFlow.Leader(() -> last, () -> false, false);
       flow =
-          new FollowerFlow(replicator, leader, budget, new CatchUpThrottle(rate), time::nowMillis);
+          new FollowerFlow(
+              replicator,
+              leader,
+              budget,
+              new CatchUpThrottle(new CatchUpRate(rate, false, () -> 0)),
+              time::nowMillis);
       time.advance(0);
     }
 

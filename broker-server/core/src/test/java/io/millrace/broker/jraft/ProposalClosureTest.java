@@ -13,7 +13,7 @@ class ProposalClosureTest {
 
   private final List<ProposalFailure> failures = new ArrayList<>();
   private final StateMachineBridge.ProposalClosure closure =
-      new StateMachineBridge.ProposalClosure(failures::add);
+      new StateMachineBridge.ProposalClosure(failures::add, 0);
 
   /** With an unknown outcome, the producer would wait for an entry that does not exist. */
   @Test

@@ -27,16 +27,12 @@ import java.util.function.Function;
 
 /**
  * Batches consumer-group commands into log entries. Commands that arrive while an entry is in
- * flight, or just after it, share the next entry. That bounds the entry rate for any number of
- * consumers.
+ * flight share the next entry. That bounds the entry rate for any number of consumers.
  *
  * <p>At most one entry is in flight, so commands take effect in arrival order. Thread-safe. The
  * lock is not held while proposing or running callbacks.
  */
 final class GroupCommandBatcher {
-
-  /** The minimum time between two entries. */
-  static final long INTERVAL_MILLIS = 5;
 
   /** The queue limit. Further commands are rejected with {@code THROTTLED}. */
   static final int MAX_WAITING = 10_000;
@@ -68,9 +64,6 @@ final class GroupCommandBatcher {
   @GuardedBy("waiting")
   private boolean busy;
 
-  @GuardedBy("waiting")
-  private long lastSentMillis = Long.MIN_VALUE / 2;
-
   GroupCommandBatcher(
       PartitionId id,
       Sequencer sequencer,
@@ -90,11 +83,10 @@ final class GroupCommandBatcher {
     // Erase commands have no user, so a user's flood leaves room for its removal.
     Account account = Quota.account(command.getUser());
     long bytes = COMMAND_BYTES + (long) Long.BYTES * command.getSerializedSize();
-    long delay;
+    boolean admitted;
     synchronized (waiting) {
-      if (waiting.size() >= MAX_WAITING || !budget.tryAcquire(account, bytes)) {
-        delay = -1;
-      } else {
+      admitted = waiting.size() < MAX_WAITING && budget.tryAcquire(account, bytes);
+      if (admitted) {
         waiting.add(
             new Waiting(
                 command,
@@ -106,30 +98,19 @@ final class GroupCommandBatcher {
           return;
         }
         busy = true;
-        delay = delayMillis();
       }
     }
-    if (delay < 0) {
-      throttle(done);
-    } else if (delay == 0) {
+    if (admitted) {
       send();
     } else {
-      environment.scheduler().schedule(delay, this::send);
+      throttle(done);
     }
-  }
-
-  /** Returns the time until the next entry. */
-  @GuardedBy("waiting")
-  private long delayMillis() {
-    long since = environment.clock().clusterMillis() - lastSentMillis;
-    return Math.max(0, INTERVAL_MILLIS - since);
   }
 
   private void send() {
     List<Waiting> batch = new ArrayList<>();
     List<Waiting> throttled = new ArrayList<>();
     synchronized (waiting) {
-      lastSentMillis = environment.clock().clusterMillis();
       int bytes = 0;
       Map<String, Integer> rangesByGroup = new HashMap<>();
       while (!waiting.isEmpty() && batch.size() < MAX_COMMANDS) {
@@ -199,16 +180,14 @@ final class GroupCommandBatcher {
       count(batch.get(i).command, reply);
       Callbacks.run(batch.get(i).done, reply);
     }
-    long delay;
     synchronized (waiting) {
       if (waiting.isEmpty()) {
         busy = false;
         return;
       }
-      delay = delayMillis();
     }
     // Always defer: this may be the apply thread, which must not take the order lock.
-    environment.scheduler().schedule(Math.max(1, delay), this::send);
+    environment.scheduler().schedule(0, this::send);
   }
 
   /** Rejects the queued commands. */

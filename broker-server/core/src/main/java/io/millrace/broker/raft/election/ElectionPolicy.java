@@ -87,8 +87,15 @@ public final class ElectionPolicy {
   /** Gives an existing leader time to contact a replica or a broker that has just started. */
   private static final int TIMEOUT_AFTER_START_MILLIS = 300;
 
-  /** The node starts its pre-vote again after this time, so the first round should fit into it. */
-  private static final int MIN_HEAD_START_TIMEOUT_MILLIS = 100;
+  /**
+   * How soon the first candidate of a new group asks, and asks again if its voters are starting.
+   */
+  private static final int HEAD_START_TIMEOUT_MILLIS = 5;
+
+  /**
+   * Such haste ends after this time, which then also separates the pre-votes, so that each can end.
+   */
+  private static final int ROUND_MILLIS = 100;
 
   /** Long enough for the previous rank to complete a pre-vote and a vote. */
   private static final int RANK_DELAY_MILLIS = 200;
@@ -190,11 +197,15 @@ public final class ElectionPolicy {
     Timer timerAt(long nowMillis) {
       long overdueMillis = Math.max(0, nowMillis - startMillis - timeoutMillis);
       int doublings = (int) Math.min(MAX_DOUBLINGS, overdueMillis / BACKOFF_INTERVAL_MILLIS);
+      int leastMillis =
+          timeoutMillis < TIMEOUT_AFTER_FAILURE_MILLIS && nowMillis - startMillis >= ROUND_MILLIS
+              ? ROUND_MILLIS
+              : 0;
       int intervalMillis =
           doublings == 0
-              ? timeoutMillis + rank * RANK_DELAY_MILLIS
+              ? Math.max(timeoutMillis, leastMillis) + rank * RANK_DELAY_MILLIS
               : ((1 + rank) * RANK_DELAY_MILLIS) << doublings;
-      return new Timer(timeoutMillis, intervalMillis, FAST_JITTER_MILLIS);
+      return new Timer(timeoutMillis, intervalMillis, Math.min(intervalMillis, FAST_JITTER_MILLIS));
     }
   }
 
@@ -441,7 +452,7 @@ public final class ElectionPolicy {
                 : TIMEOUT_AFTER_FAILURE_MILLIS);
     if (rank == 0 && node.term() == 0) {
       // A new group has no leader to wait for, so its first candidate gets a head start.
-      timeoutMillis = Math.max(MIN_HEAD_START_TIMEOUT_MILLIS, timeoutMillis - RANK_DELAY_MILLIS);
+      timeoutMillis = delayMillis + HEAD_START_TIMEOUT_MILLIS;
     }
     fastElection = new FastElection(failedBroker, nowMillis, timeoutMillis, rank);
     restartTimer(fastElection.timerAt(nowMillis));

@@ -370,9 +370,13 @@ public final class HardStateStore implements AutoCloseable {
             record -> record.setLossPermittedFrom(fromOffset + 1)));
   }
 
-  /** Deletes the state of a replica that has been permanently removed from this broker. */
-  public void remove(String group) throws IOException {
-    await(change(group, record -> record.clear().setRemoved(true)));
+  /** Deletes the states of replicas that have been permanently removed from this broker. */
+  public void remove(String... groups) throws IOException {
+    List<CompletableFuture<Void>> all = new ArrayList<>();
+    for (String group : groups) {
+      all.add(change(group, record -> record.clear().setRemoved(true)));
+    }
+    await(CompletableFuture.allOf(all.toArray(CompletableFuture<?>[]::new)));
   }
 
   private synchronized CompletableFuture<Void> changeIf(

@@ -286,36 +286,38 @@ public final class LocalPartitions implements LocalReplicas, PartitionLookup {
 
   @Override
   public void stopAndQuarantine(ReplicaId id) throws IOException {
-    stop(id);
+    rejectRequests(id);
+    replicas.stop(id.raftGroupName());
     directories.quarantine(id);
-    forget(id);
+    forget(List.of(id));
   }
 
   @Override
-  public void stopAndDelete(ReplicaId id) throws IOException {
-    stop(id);
-    directories.deleteAll(id);
-    forget(id);
+  public void stopAndDelete(Collection<ReplicaId> ids) throws IOException {
+    ids.forEach(this::rejectRequests);
+    replicas.stopForDeletion(ids.stream().map(ReplicaId::raftGroupName).toList());
+    directories.deleteAll(ids);
+    forget(ids);
   }
 
-  private void stop(ReplicaId id) {
+  private void rejectRequests(ReplicaId id) {
     Partition partition = find(id.topicId(), id.partition());
     if (partition != null && metadata.state().topic(id.topicId()) == null) {
       partition.removed();
     } else if (partition != null) {
       partition.shutDown(); // The topic still exists, so redirect clients to other replicas.
     }
-    replicas.stop(id.raftGroupName());
   }
 
   /**
    * Deletes the hard state. This comes last because, on a full disk, the update may succeed only
    * after the log files are deleted.
    */
-  private void forget(ReplicaId id) throws IOException {
-    hardState.remove(id.raftGroupName());
-    started.remove(id.raftGroupName());
-    topicNames.remove(id.raftGroupName());
+  private void forget(Collection<ReplicaId> ids) throws IOException {
+    List<String> groups = ids.stream().map(ReplicaId::raftGroupName).toList();
+    hardState.remove(groups.toArray(String[]::new));
+    groups.forEach(started::remove);
+    groups.forEach(topicNames::remove);
   }
 
   @Override
@@ -325,10 +327,11 @@ public final class LocalPartitions implements LocalReplicas, PartitionLookup {
       directories.deleteMarked(id);
       return;
     }
-    stop(id);
+    rejectRequests(id);
+    replicas.stop(id.raftGroupName());
     directories.markForDeletion(id);
     directories.deleteMarked(id);
-    forget(id);
+    forget(List.of(id));
   }
 
   @Override

@@ -14,6 +14,7 @@ import java.io.IOException;
 import java.nio.file.Path;
 import java.util.Collection;
 import java.util.HashMap;
+import java.util.HashSet;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
@@ -21,6 +22,7 @@ import java.util.Set;
 import java.util.TreeSet;
 import java.util.UUID;
 import java.util.regex.Matcher;
+import java.util.stream.Collectors;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -124,17 +126,20 @@ public record ReplicaDirectories(Disk disk, Path topics, String clusterId, UUID 
   }
 
   /**
-   * Deletes a replica's directory, its quarantined copies and leftovers of interrupted deletions.
+   * Deletes the directories of replicas, their quarantined copies and the leftovers of interrupted
+   * deletions. The folder is listed once and fsynced twice, however many they are.
    */
-  public void deleteAll(ReplicaId id) throws IOException {
-    markForDeletion(id);
-    deleteMarked(id);
-    deleteQuarantined(id);
-  }
-
-  private void deleteQuarantined(ReplicaId id) throws IOException {
+  public void deleteAll(Collection<ReplicaId> ids) throws IOException {
+    Set<String> prefixes = new HashSet<>();
+    for (ReplicaId id : ids) {
+      rename(id);
+      prefixes.add(quarantinePrefix(id));
+    }
+    disk.syncDirectory(topics);
+    Set<Path> marked = ids.stream().map(this::deletedPath).collect(Collectors.toSet());
     for (Path path : disk.list(topics)) {
-      if (path.getFileName().toString().startsWith(quarantinePrefix(id))) {
+      String name = path.getFileName().toString();
+      if (marked.contains(path) || prefixes.contains(name.substring(0, name.indexOf('.') + 1))) {
         disk.deleteTree(path);
       }
     }
@@ -143,11 +148,14 @@ public record ReplicaDirectories(Disk disk, Path topics, String clusterId, UUID 
 
   /** Renames a directory atomically, so that its deletion can resume after a crash. */
   public void markForDeletion(ReplicaId id) throws IOException {
-    Path directory = of(id);
-    if (disk.exists(directory)) {
+    rename(id);
+    disk.syncDirectory(topics);
+  }
+
+  private void rename(ReplicaId id) throws IOException {
+    if (disk.exists(of(id))) {
       deleteMarked(id); // Left by an earlier attempt.
-      disk.rename(directory, deletedPath(id));
-      disk.syncDirectory(topics);
+      disk.rename(of(id), deletedPath(id));
     }
   }
 

@@ -39,6 +39,7 @@ import io.millrace.broker.replica.repair.ReplicaSource;
 import io.millrace.broker.replica.repair.Scrubber;
 import io.millrace.protocol.message.PeerPingRequest.Symptom;
 import java.io.IOException;
+import java.util.Collection;
 import java.util.EnumSet;
 import java.util.List;
 import java.util.Map;
@@ -180,6 +181,14 @@ public final class ReplicaManager implements AutoCloseable {
       Platform.current().join(stopAsync(slot));
       slots.remove(raftGroup, slot);
     }
+  }
+
+  /** Stops replicas together, without the checkpoints that would shorten their next start. */
+  void stopForDeletion(Collection<String> raftGroups) {
+    List<ReplicaSlot> found = raftGroups.stream().map(slots::get).filter(Objects::nonNull).toList();
+    found.forEach(slot -> slot.deleted = true);
+    found.stream().map(this::stopAsync).toList().forEach(Platform.current()::join);
+    found.forEach(slot -> slots.remove(slot.spec.name(), slot));
   }
 
   /** Quarantines a stopped replica's files, so that it next starts as a new member of its group. */
@@ -502,8 +511,11 @@ public final class ReplicaManager implements AutoCloseable {
       slot.state = State.STOPPED;
       slot.reason = "stopped";
       Replica replica = slot.replica;
+      if (replica != null && slot.deleted) {
+        replica.stopCheckpoints();
+      }
       closeFiles(slot);
-      if (replica != null && !slot.unsynced) {
+      if (replica != null && !slot.unsynced && !slot.deleted) {
         flusher.saveRecoveryPoints(List.of(replica));
       }
     } finally {

@@ -55,6 +55,9 @@ final class ReplicaSlot {
   /** Whether the log was closed with writes that may not be durable. */
   volatile boolean unsynced;
 
+  /** Whether the topic was deleted, so that nothing needs to be saved when the replica stops. */
+  volatile boolean deleted;
+
   /** Whether a power loss before the broker started is already reflected in the hard state. */
   boolean powerLossHandled;
 

@@ -325,7 +325,7 @@ class GroupOffsetManagerTest {
     assertThat(raft.inFlight()).isEqualTo(1);
     raft.commitAll();
     assertThat(raft.inFlight()).isZero();
-    assertThat(delays).containsExactly(GroupCommandBatcher.INTERVAL_MILLIS - 2);
+    assertThat(delays).containsExactly(0L);
     PartitionMessages.commit(partition, "c", "", tool, results::add);
     delayed.remove().run();
     raft.commitAll();

@@ -216,12 +216,12 @@ class ElectionPolicyTest {
   }
 
   @Test
-  void headStartLeavesTimeForThePreVote() {
+  void firstCandidateAsksAtOnceAndThenLeavesTimeForThePreVote() {
     var first = new FakeReplica("orders-0", PREFERRED);
     first.term = 0;
-    first.policy.beginFastElection(1, 0, 0);
-
-    assertThat(first.timers).containsExactly(100);
+    first.policy.beginFastElection(ElectionPolicy.NO_BROKER, 0, 0);
+    first.policy.tick(100);
+    assertThat(first.timers).containsExactly(5, 100);
   }
 
   @Test

@@ -191,7 +191,7 @@ class DirectoryKillPointsTest {
       directories.quarantine(id);
       votes.remove(id.raftGroupName());
       known = Known.DELETED;
-      directories.deleteAll(id);
+      directories.deleteAll(List.of(id));
     }
 
     @Override

@@ -53,7 +53,7 @@ class ReplicaDirectoriesTest {
     disk.restart();
     assertThat(directories.state(id)).isEqualTo(DirectoryState.MISSING);
     assertThat(disk.list(TOPICS)).isNotEmpty();
-    directories.deleteAll(id);
+    directories.deleteAll(List.of(id));
     assertThat(disk.list(TOPICS)).isEmpty();
   }
 
