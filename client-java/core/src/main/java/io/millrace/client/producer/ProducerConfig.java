@@ -81,7 +81,7 @@ public record ProducerConfig(
 
   /** Builds a {@link ProducerConfig}. Not thread-safe. */
   public static final class Builder {
-    private Duration linger = Duration.ofMillis(5);
+    private Duration linger = Duration.ZERO;
     private int batchBytes = 128 << 10;
     private Compression compression = Compression.NONE;
     private long bufferBytes = 32L << 20;
@@ -99,8 +99,8 @@ public record ProducerConfig(
      * Sets how long a batch waits for more records. It may leave earlier together with an older
      * batch for the same broker. Batches form even at zero, because one that is not full also waits
      * for the ack of its partition's previous batch, and up to 50 ms for the response to the
-     * previous request to its broker. It waits longer while that broker has 2 MiB of such batches
-     * in flight. Default: 5 ms. Property: {@code linger.ms}.
+     * previous request to its broker. It waits longer while that broker is slow to acknowledge many
+     * such batches. Default: 0. Property: {@code linger.ms}.
      */
     public Builder linger(Duration linger) {
       this.linger = linger;

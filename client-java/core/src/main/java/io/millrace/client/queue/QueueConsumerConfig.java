@@ -147,11 +147,9 @@ public record QueueConsumerConfig(
 
     /**
      * Sets the maximum number of unsettled records over all partitions, including those being
-     * processed. Fast jobs need hundreds for full throughput. A large value does no harm to slow
-     * jobs, because a consumer leases ahead only what it can start within about half a second.
-     * Default: two records or batches per worker, and for a moment 256 records from which to choose
-     * the trial call in an outage. A polling consumer by default gets one record per poll, and may
-     * have 100 unsettled ones.
+     * processed. A large value does no harm to slow jobs, because a consumer leases ahead only what
+     * it can start within about half a second. Default: 4,096, or two batches per worker if that is
+     * more, and 256 in an outage. A polling consumer by default gets one record per poll.
      */
     public Builder prefetch(int prefetch) {
       this.prefetch = prefetch;

@@ -195,7 +195,8 @@ class ProducerTest {
   /** Checks only that the batches take at least some time, which a slow machine cannot break. */
   @Test
   void partialBatchesWaitForAFullWindowButNotForever() {
-    cluster.createTopic("wide", 90);
+    int batches = 250; // About twice the initial window.
+    cluster.createTopic("wide", 3 * batches);
     Producer<byte[], byte[]> producer =
         client.producer(ProducerConfig.builder().linger(Duration.ZERO).build());
     get(producer.send(to("wide", 0, "connects")));
@@ -203,10 +204,14 @@ class ProducerTest {
         (broker, kind, request) -> kind == ApiKind.PRODUCE ? new Fault.Silence(true) : Fault.NONE);
 
     long start = System.nanoTime();
-    for (int partition = 0; partition < 90; partition += 3) { // These have the same leader.
-      producer.send(to("wide", partition, "x".repeat(100 << 10)));
+    for (int partition = 0;
+        partition < 3 * batches;
+        partition += 3) { // These have the same leader.
+      producer.send(to("wide", partition, "x"));
     }
-    await().until(() -> cluster.endOffsets("wide").stream().mapToLong(end -> end).sum() == 1 + 30);
+    await()
+        .until(
+            () -> cluster.endOffsets("wide").stream().mapToLong(end -> end).sum() == 1 + batches);
 
     assertThat(Duration.ofNanos(System.nanoTime() - start)).isGreaterThan(Duration.ofMillis(500));
   }

@@ -13,15 +13,12 @@ import io.millrace.client.admin.TopicChange;
 import io.millrace.client.admin.TopicDescription;
 import io.millrace.client.admin.TopicSpec;
 import io.millrace.client.admin.TransactionAdmin;
-import io.millrace.client.errors.UnknownTopicException;
 import io.millrace.client.internal.ClientContext;
 import io.millrace.client.internal.metadata.PartitionCall;
 import io.millrace.client.internal.metadata.RequestDriver;
 import io.millrace.client.internal.network.Api;
-import io.millrace.client.internal.network.BrokerErrorException;
 import io.millrace.client.internal.util.Checks;
 import io.millrace.client.internal.util.Deadline;
-import io.millrace.common.ErrorCode;
 import io.millrace.common.TopicPartition;
 import io.millrace.protocol.message.AlterTopicRequest;
 import io.millrace.protocol.message.CommitPartition;
@@ -32,7 +29,6 @@ import io.millrace.protocol.message.DeleteRecordsResponse;
 import io.millrace.protocol.message.DeleteRecordsResult;
 import io.millrace.protocol.message.DeleteTopicRequest;
 import io.millrace.protocol.message.MetadataRequest;
-import io.millrace.protocol.message.MetadataResponse;
 import io.millrace.protocol.message.OffsetRange;
 import io.millrace.protocol.message.TopicChanges;
 import io.millrace.protocol.message.TopicInfo;
@@ -60,11 +56,13 @@ public final class AdminImpl implements Admin {
   final ClientContext context;
   private final RequestDriver requests;
   private final GroupAdminImpl groups;
+  private final TopicLookups topics;
 
   public AdminImpl(ClientContext context) {
     this.context = context;
     this.requests = context.requests();
     this.groups = new GroupAdminImpl(context);
+    this.topics = new TopicLookups(context);
   }
 
   /** Returns the threads and connections of the client, for the diagnosis module. */
@@ -166,22 +164,7 @@ public final class AdminImpl implements Admin {
   }
 
   CompletableFuture<TopicInfo> findTopic(String name, Deadline deadline) {
-    var request = MetadataRequest.newBuilder().addTopics(Checks.topicName(name));
-    return requests.toAnyBroker(
-        Api.METADATA, deadline, ctx -> request.setContext(ctx).build(), r -> topicIn(r, name));
-  }
-
-  private static TopicInfo topicIn(MetadataResponse response, String name) {
-    for (TopicInfo topic : response.getTopicsList()) {
-      ErrorCode code = ErrorCode.of(topic.getError().getCode());
-      if (code == ErrorCode.NONE) {
-        return topic;
-      }
-      if (code != ErrorCode.UNKNOWN_TOPIC) {
-        throw new BrokerErrorException(topic.getError(), 0);
-      }
-    }
-    throw new UnknownTopicException(name, "topic '" + name + "' does not exist");
+    return topics.find(Checks.topicName(name), deadline);
   }
 
   @Override

@@ -1,7 +1,9 @@
 package io.millrace.client.internal.dispatch;
 
+import static java.util.Objects.requireNonNull;
+
 import java.util.ArrayDeque;
-import java.util.Comparator;
+import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.TreeSet;
@@ -23,21 +25,35 @@ final class FairQueue<E> {
   /** Limits how long one stuck handler call puts its partition at a disadvantage afterwards. */
   private static final long MAX_CHARGE_NANOS = TimeUnit.SECONDS.toNanos(10);
 
-  private final class Flow {
+  private final class Flow implements Comparable<Flow> {
     final ArrayDeque<E> elements = new ArrayDeque<>();
     int workers;
     long usedNanos;
     long sequence = nextSequence++;
+
+    @Override
+    public int compareTo(Flow other) {
+      if (workers != other.workers) {
+        return Integer.compare(workers, other.workers);
+      }
+      return usedNanos != other.usedNanos
+          ? Long.compare(usedNanos, other.usedNanos)
+          : Long.compare(sequence, other.sequence);
+    }
   }
 
   /** Weak keys discard the accounts of partitions that are no longer assigned. */
   private final Map<Object, Flow> flows = new WeakHashMap<>();
 
-  private final TreeSet<Flow> backlogged =
-      new TreeSet<>(
-          Comparator.<Flow>comparingInt(flow -> flow.workers)
-              .thenComparingLong(flow -> flow.usedNanos)
-              .thenComparingLong(flow -> flow.sequence));
+  /** The flows that have elements, except for the {@link #current} one. */
+  private final TreeSet<Flow> backlogged = new TreeSet<>();
+
+  /**
+   * The flow that was used last. Each record changes the rank of its flow three times, so that is
+   * sorted in again only when another flow's turn comes.
+   */
+  private Flow current = new Flow();
+
   private long virtualNanos;
   private long nextSequence;
 
@@ -53,43 +69,64 @@ final class FairQueue<E> {
     Flow flow = flows.computeIfAbsent(partition, key -> new Flow());
     if (flow.elements.isEmpty()) {
       flow.usedNanos = Math.max(flow.usedNanos, virtualNanos);
-      backlogged.add(flow);
+      if (flow != current) {
+        backlogged.add(flow);
+      }
     }
     return flow;
   }
 
   /** Removes and returns the next element, or returns null. */
   @Nullable E poll() {
-    Flow flow = backlogged.pollFirst();
-    if (flow == null) {
+    if (!backlogged.isEmpty()
+        && (current.elements.isEmpty() || backlogged.first().compareTo(current) < 0)) {
+      switchTo(requireNonNull(backlogged.pollFirst()));
+    }
+    if (current.elements.isEmpty()) {
       return null;
     }
-    virtualNanos = flow.usedNanos;
-    flow.sequence = nextSequence++;
-    E element = flow.elements.poll();
-    if (!flow.elements.isEmpty()) {
-      backlogged.add(flow);
+    virtualNanos = current.usedNanos;
+    current.sequence = nextSequence++;
+    return current.elements.poll();
+  }
+
+  /** Makes a flow current, which must not be among the backlogged ones. */
+  private void switchTo(Flow flow) {
+    if (!current.elements.isEmpty()) {
+      backlogged.add(current);
     }
-    return element;
+    current = flow;
   }
 
   /** Moves the last element of each partition to its front. */
   void promoteNewest() {
+    switchTo(new Flow());
     backlogged.forEach(flow -> flow.elements.addFirst(flow.elements.removeLast()));
   }
 
   /** Returns any {@code maxCount} elements, or all if there are fewer. */
   List<E> peek(int maxCount) {
-    return backlogged.stream().flatMap(flow -> flow.elements.stream()).limit(maxCount).toList();
+    switchTo(new Flow());
+    List<E> found = new ArrayList<>();
+    for (Flow flow : backlogged) {
+      for (E element : flow.elements) {
+        if (found.size() == maxCount) {
+          return found;
+        }
+        found.add(element);
+      }
+    }
+    return found;
   }
 
   void removeIf(Predicate<E> filter) {
+    switchTo(new Flow());
     backlogged.forEach(flow -> flow.elements.removeIf(filter));
     backlogged.removeIf(flow -> flow.elements.isEmpty());
   }
 
   boolean isEmpty() {
-    return backlogged.isEmpty();
+    return backlogged.isEmpty() && current.elements.isEmpty();
   }
 
   void workerStarted(Object partition) {
@@ -102,11 +139,11 @@ final class FairQueue<E> {
 
   private void charge(Object partition, int workers, long nanos) {
     Flow flow = flows.computeIfAbsent(partition, key -> new Flow());
-    boolean wasBacklogged = backlogged.remove(flow);
+    if (flow != current) {
+      backlogged.remove(flow);
+      switchTo(flow);
+    }
     flow.workers += workers;
     flow.usedNanos += nanos;
-    if (wasBacklogged) {
-      backlogged.add(flow);
-    }
   }
 }

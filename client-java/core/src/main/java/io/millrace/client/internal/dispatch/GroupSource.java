@@ -13,7 +13,6 @@ import io.millrace.client.internal.handle.RecordSource;
 import io.millrace.client.internal.util.Backoff;
 import io.millrace.client.internal.util.Ticks;
 import java.util.ArrayList;
-import java.util.Comparator;
 import java.util.List;
 import java.util.concurrent.TimeUnit;
 import java.util.stream.Stream;
@@ -121,7 +120,7 @@ final class GroupSource implements RecordSource<PendingRecord> {
     List<PendingRecord> batch =
         queues.takeBatch(max, now >= batchDueNanos(max), now >= retryDueNanos(), now);
     if (!batch.isEmpty()) {
-      batch.sort(Comparator.comparingLong(record -> record.sequence));
+      batch.sort((one, other) -> Long.compare(one.sequence, other.sequence));
       readyQueues.workerStarted(batch.get(0).partition());
     }
     return batch;

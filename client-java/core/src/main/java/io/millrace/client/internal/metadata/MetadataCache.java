@@ -264,7 +264,9 @@ public final class MetadataCache {
       }
       running = true;
       long sinceLast = Ticks.now() - lastStartNanos;
-      delayNanos = TimeUnit.MILLISECONDS.toNanos(MIN_REFRESH_INTERVAL_MILLIS) - sinceLast;
+      // Errors could cause a storm of refreshes. A caller that waits for one is not held back.
+      delayNanos =
+          fresh ? 0 : TimeUnit.MILLISECONDS.toNanos(MIN_REFRESH_INTERVAL_MILLIS) - sinceLast;
       if (failures > 0) {
         delayNanos = Math.max(delayNanos, BACKOFF.nanos(failures - 1));
       }
@@ -320,7 +322,7 @@ public final class MetadataCache {
     }
     listeners.forEach(Runnable::run);
     if (repeat) {
-      start(null, false);
+      start(null, !stale);
     }
   }
 

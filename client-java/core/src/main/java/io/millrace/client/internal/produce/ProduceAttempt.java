@@ -23,12 +23,14 @@ final class ProduceAttempt implements ResponseHandler<ProduceResponse> {
 
   @Override
   public void onResponse(ProduceResponse response, ByteBuf payload) {
-    complete(() -> sender.outcomes.onResponse(this, response));
+    boolean acknowledged =
+        response.getResultsList().stream().allMatch(result -> result.getError().getCode() == 0);
+    complete(acknowledged, () -> sender.outcomes.onResponse(this, response));
   }
 
   @Override
   public void onFailure(MillraceException failure) {
-    complete(() -> sender.outcomes.onFailure(this, failure));
+    complete(false, () -> sender.outcomes.onFailure(this, failure));
   }
 
   /** A send must end within its delivery timeout, however slow the network is. */
@@ -37,10 +39,10 @@ final class ProduceAttempt implements ResponseHandler<ProduceResponse> {
     return batches.stream().mapToLong(sender::deliveryDeadlineNanos).min().orElseThrow();
   }
 
-  private void complete(Runnable outcome) {
+  private void complete(boolean acknowledged, Runnable outcome) {
     sender.post(
         () -> {
-          sender.requests.completed(this);
+          sender.requests.completed(this, acknowledged);
           outcome.run();
         });
   }

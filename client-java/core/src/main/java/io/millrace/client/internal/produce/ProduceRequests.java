@@ -5,6 +5,7 @@ import static java.util.Objects.requireNonNull;
 import io.millrace.client.internal.ClientContext;
 import io.millrace.client.internal.network.Api;
 import io.millrace.client.internal.network.BrokerAddress;
+import io.millrace.client.internal.util.Ticks;
 import io.millrace.client.producer.ProducerConfig;
 import io.millrace.protocol.batch.BatchHeader;
 import io.millrace.protocol.message.ProduceBatch;
@@ -54,10 +55,12 @@ final class ProduceRequests {
   }
 
   void add(int broker, BrokerAddress address, ProducerBatch batch, long now) {
-    window(broker).sent(batch, now);
     if (batch.queue.state.isRetrying()) {
       send(broker, address, List.of(batch), now);
       return;
+    }
+    if (!batch.queue.isFull(batch)) {
+      window(broker).sent(batch, now);
     }
     OpenRequest request = open.computeIfAbsent(broker, b -> new OpenRequest(address));
     if (!request.batches.isEmpty() && request.bytes + batch.bytes() > limit(address)) {
@@ -85,8 +88,17 @@ final class ProduceRequests {
     return windows.computeIfAbsent(broker, b -> new SendWindow());
   }
 
-  void completed(ProduceAttempt attempt) {
-    attempt.batches.forEach(window(attempt.broker)::ended);
+  /** Ends an attempt. It is {@code acknowledged} if the broker has stored all of its batches. */
+  void completed(ProduceAttempt attempt, boolean acknowledged) {
+    long now = Ticks.now();
+    SendWindow window = window(attempt.broker);
+    for (ProducerBatch batch : attempt.batches) {
+      if (acknowledged) {
+        window.acknowledged(batch, now - attempt.sentNanos, now);
+      } else {
+        window.ended(batch);
+      }
+    }
     latest.remove(attempt.broker, attempt);
   }
 

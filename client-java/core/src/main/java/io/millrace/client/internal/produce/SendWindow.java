@@ -2,43 +2,68 @@ package io.millrace.client.internal.produce;
 
 import java.util.LinkedHashMap;
 import java.util.Map;
+import java.util.concurrent.TimeUnit;
 
 /**
- * Limits the bytes of the partial batches in flight to one broker. Under overload, records then
- * queue in the producer, where they merge into larger batches, and not in the broker, where each
- * batch costs a Raft round of its own.
+ * Limits the number of partial batches in flight to one broker. Under overload, records then queue
+ * in the producer, where they merge into larger batches, and not in the broker, where each batch
+ * costs a Raft round of its own. A limit in bytes would admit more batches as they get smaller.
+ *
+ * <p>A long link needs many batches in flight, and a busy broker few. The time of an ack tells the
+ * two apart, as in TCP Vegas (Brakmo and Peterson, 1995). While acks take little longer than the
+ * fastest one, the limit doubles in each round trip. While they are late, it halves.
  *
  * <p>Full batches cannot grow. They neither wait for the window nor count, so a busy partition
- * cannot keep the window closed to the quiet ones. A long link carries all full batches, and one
- * window of partial ones in each round trip.
+ * cannot keep the window closed to the quiet ones. A batch whose partition seems stuck stops
+ * counting too. So when no request gets a response, a window of batches still leaves now and then.
  *
- * <p>A batch stops counting after {@link BatchScheduler#STALL_NANOS}. So in the worst case, when no
- * request gets a response, one window of partial batches still leaves in each such period. Belongs
- * to the sender thread.
+ * <p>Belongs to the sender thread.
  */
 final class SendWindow {
+  /** Enough for the broker to work on some batches while others wait for their fsync. */
+  static final int MIN_BATCHES = 16;
 
-  /**
-   * The size of the window. It holds two requests of the largest size, so that the broker has one
-   * to work on while the next is on its way.
-   */
-  static final int BYTES = 2 * ProduceRequests.MAX_REQUEST_BYTES;
+  static final int INITIAL_BATCHES = 128;
+  static final int MAX_BATCHES = 1024;
+
+  /** An ack is late if it takes half as long again as the fastest, and this much more. */
+  private static final long JITTER_NANOS = TimeUnit.MILLISECONDS.toNanos(5);
+
+  /** After this time at the smallest limit, the link itself may have become slower. */
+  private static final long REMEASURE_NANOS = TimeUnit.SECONDS.toNanos(10);
+
+  /** A batch seems stuck after this many times the latest ack, and never before a stall. */
+  private static final int STUCK_FACTOR = 4;
 
   /** When each counted batch was sent, oldest first. */
-  private final Map<ProducerBatch, Long> sentNanos = new LinkedHashMap<>();
+  private final Map<Object, Long> sentNanos = new LinkedHashMap<>();
 
-  private long bytes;
+  private double limit = INITIAL_BATCHES;
+  private long fastestNanos = Long.MAX_VALUE;
+  private long measuredAtNanos;
+  private long latestNanos;
 
-  void sent(ProducerBatch batch, long nowNanos) {
-    if (!batch.queue.isFull(batch) && sentNanos.putIfAbsent(batch, nowNanos) == null) {
-      bytes += batch.bytes();
-    }
+  /** Counts a partial batch. */
+  void sent(Object batch, long nowNanos) {
+    sentNanos.putIfAbsent(batch, nowNanos);
   }
 
-  void ended(ProducerBatch batch) {
-    if (sentNanos.remove(batch) != null) {
-      bytes -= batch.bytes();
+  /** Stops counting a batch that has failed, which says nothing about the broker's load. */
+  void ended(Object batch) {
+    sentNanos.remove(batch);
+  }
+
+  /** Adapts the limit to a response that has taken this long, and stops counting its batch. */
+  void acknowledged(Object batch, long elapsedNanos, long nowNanos) {
+    ended(batch);
+    latestNanos = elapsedNanos;
+    if (elapsedNanos < fastestNanos
+        || (limit == MIN_BATCHES && nowNanos - measuredAtNanos > REMEASURE_NANOS)) {
+      fastestNanos = elapsedNanos;
+      measuredAtNanos = nowNanos;
     }
+    boolean late = elapsedNanos > fastestNanos * 3 / 2 + JITTER_NANOS;
+    limit = late ? Math.max(MIN_BATCHES, limit - 0.5) : Math.min(MAX_BATCHES, limit + 1);
   }
 
   /**
@@ -46,9 +71,10 @@ final class SendWindow {
    * unless a response comes first.
    */
   long nextSendNanos(long nowNanos) {
-    while (bytes >= BYTES) {
+    while (sentNanos.size() >= limit) {
       var oldest = sentNanos.entrySet().iterator().next();
-      long countsUntilNanos = oldest.getValue() + BatchScheduler.STALL_NANOS;
+      long countsUntilNanos =
+          oldest.getValue() + Math.max(BatchScheduler.STALL_NANOS, STUCK_FACTOR * latestNanos);
       if (countsUntilNanos > nowNanos) {
         return countsUntilNanos;
       }

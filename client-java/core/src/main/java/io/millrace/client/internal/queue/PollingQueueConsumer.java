@@ -25,9 +25,8 @@ import java.util.function.Consumer;
 public final class PollingQueueConsumer<K, V> implements QueueConsumer<K, V>, StagedClose {
 
   /** Leaves room for records that the application never settles, and that wait for their lease. */
-  private static final int DEFAULT_PREFETCH = 100;
-
   private final QueueConsumerConfig config;
+
   private final RecordDecoder<K, V> decoder;
   private final Consumer<StagedClose> onClose;
   private final QueueSession session;
@@ -50,7 +49,12 @@ public final class PollingQueueConsumer<K, V> implements QueueConsumer<K, V>, St
     this.onClose = onClose;
     this.session =
         new QueueSession(
-            context, jobs, config, config.prefetch().orElse(DEFAULT_PREFETCH), 1, true);
+            context,
+            jobs,
+            config,
+            config.prefetch().orElse(QueueSession.DEFAULT_PREFETCH),
+            1,
+            true);
     this.engine = session.engine;
     this.lock = session.lock();
     this.available = lock.newCondition();

@@ -80,7 +80,12 @@ final class QueueSession implements RecordSource<Delivery>, Session {
 
   private static final Logger LOG = LoggerFactory.getLogger(QueueSession.class);
 
+  /** Leaves it to the {@link ReadAhead} to decide, unless the jobs take only microseconds. */
+  static final int DEFAULT_PREFETCH = 4096;
+
+  /** The longest that a settlement waits for an earlier one, whose leader may be unavailable. */
   private static final long LINGER_NANOS = TimeUnit.MILLISECONDS.toNanos(2);
+
   private static final long RETRY_NANOS = TimeUnit.MILLISECONDS.toNanos(100);
   private static final long MISSING_RETRY_NANOS = TimeUnit.SECONDS.toNanos(1);
   private static final long MAX_CHECK_NANOS = TimeUnit.MILLISECONDS.toNanos(500);
@@ -302,7 +307,7 @@ final class QueueSession implements RecordSource<Delivery>, Session {
 
   private int currentPrefetch() {
     boolean forTrial = engine.breaker.isOpen() && config.prefetch().isEmpty();
-    return forTrial ? Math.max(prefetch, TRIAL_PREFETCH) : prefetch;
+    return forTrial ? TRIAL_PREFETCH : prefetch;
   }
 
   private boolean isAtByteLimit() {
@@ -646,7 +651,9 @@ final class QueueSession implements RecordSource<Delivery>, Session {
     }
     var item = new Item(delivery, action, context.callbacks().newFuture());
     unsent.add(item);
-    if (unsent.size() >= perRequest(currentPrefetch()) || (buffered.isEmpty() && taken.isEmpty())) {
+    if (requireNonNull(settler).isIdle()
+        || unsent.size() >= perRequest(currentPrefetch())
+        || (buffered.isEmpty() && taken.isEmpty())) {
       flush();
     } else if (unsent.size() == 1) {
       context.schedule(() -> lock.run(() -> flushIfOldest(item)), LINGER_NANOS);
@@ -946,6 +953,12 @@ final class QueueSession implements RecordSource<Delivery>, Session {
   }
 
   void onRequestFinished() {
-    lock.run(requestFinished::signalAll);
+    lock.run(
+        () -> {
+          if (!unsent.isEmpty() && requireNonNull(settler).isIdle()) {
+            flush();
+          }
+          requestFinished.signalAll();
+        });
   }
 }

@@ -43,7 +43,8 @@ public final class QueueWorkers<K, V> extends Workers<Delivery, QueueRecord<K, V
       Handler<QueueRecord<K, V>> handler,
       Consumer<StagedClose> onClose) {
     int wanted = handler.takesBatches() ? config.batchSize() : 1;
-    int prefetch = config.prefetch().orElse(Math.min(MAX_PREFETCH, 2 * wanted * config.workers()));
+    int twoEach = (int) Math.min(MAX_PREFETCH, 2L * wanted * config.workers());
+    int prefetch = config.prefetch().orElse(Math.max(QueueSession.DEFAULT_PREFETCH, twoEach));
     var settings =
         new Settings(
             config.queue(),
