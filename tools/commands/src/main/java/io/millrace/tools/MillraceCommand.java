@@ -4,6 +4,8 @@ import static java.nio.charset.StandardCharsets.UTF_8;
 import static picocli.CommandLine.Model.UsageMessageSpec.SECTION_KEY_COMMAND_LIST;
 import static picocli.CommandLine.Model.UsageMessageSpec.SECTION_KEY_COMMAND_LIST_HEADING;
 
+import io.millrace.protocol.frame.ApiKind;
+import io.millrace.protocol.message.Millrace;
 import io.millrace.tools.backup.BackupCommand;
 import io.millrace.tools.backup.RestoreCommand;
 import io.millrace.tools.cli.BaseCommand;
@@ -95,8 +97,25 @@ public final class MillraceCommand {
   public static void main(String[] args) {
     if (!commandWords(args).equals(List.of("broker", "start"))) {
       LogConfigurator.useCommandLogging();
+      loadMessagesInBackground();
     }
     System.exit(execute(Terminal.system(), args));
+  }
+
+  /**
+   * Initializes the protocol's classes while the main thread parses the arguments. Each of the two
+   * takes about a quarter of a short command.
+   */
+  private static void loadMessagesInBackground() {
+    var thread =
+        new Thread(
+            () -> {
+              Millrace.getDescriptor();
+              ApiKind.values();
+            },
+            "millrace-preload");
+    thread.setDaemon(true);
+    thread.start();
   }
 
   /**

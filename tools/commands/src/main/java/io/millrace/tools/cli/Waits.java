@@ -19,15 +19,18 @@ public final class Waits {
     return until(timeout, POLL_MILLIS, condition);
   }
 
-  /** Checks the condition every {@code pollMillis} until it holds. Returns false on timeout. */
+  /**
+   * Checks the condition until it holds, at first often, and later every {@code pollMillis}.
+   * Returns false on timeout.
+   */
   public static <E extends Exception> boolean until(
       Duration timeout, long pollMillis, Condition<E> condition) throws E, InterruptedException {
     long deadline = System.nanoTime() + timeout.toNanos();
-    while (!condition.holds()) {
+    for (long pause = 1; !condition.holds(); pause = Math.min(pollMillis, pause + 1 + pause / 4)) {
       if (System.nanoTime() - deadline >= 0) {
         return false;
       }
-      Thread.sleep(pollMillis);
+      Thread.sleep(pause);
     }
     return true;
   }

@@ -106,8 +106,10 @@ final class DelimitedReader implements AutoCloseable {
 
   /** Returns the first position of {@code pattern} within {@code [from, to)}, or -1. */
   static int indexOf(byte[] bytes, int from, int to, byte[] pattern) {
-    for (int i = from; i <= to - pattern.length; i++) {
-      if (bytes[i] == pattern[0]
+    byte first = pattern[0];
+    int last = to - pattern.length;
+    for (int i = from; i <= last; i++) {
+      if (bytes[i] == first
           && Arrays.equals(bytes, i, i + pattern.length, pattern, 0, pattern.length)) {
         return i;
       }

@@ -31,7 +31,7 @@ public final class ProducerOptions {
   @Option(
       names = "--linger",
       paramLabel = "TIME",
-      defaultValue = "5ms",
+      defaultValue = "0ms",
       description = "Time that a batch waits for more records. Default: ${DEFAULT-VALUE}")
   private Duration linger;
 

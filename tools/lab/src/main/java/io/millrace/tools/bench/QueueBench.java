@@ -54,8 +54,8 @@ final class QueueBench extends ThroughputBench {
   @Option(
       names = "--prefetch",
       paramLabel = "N",
-      description = "Maximum unacknowledged records. Default: ${DEFAULT-VALUE}")
-  private int prefetch = 1_000;
+      description = "Maximum unacknowledged records. Default: that of the client")
+  private Integer prefetch;
 
   @Override
   void measure() throws InterruptedException {
@@ -64,7 +64,7 @@ final class QueueBench extends ThroughputBench {
     Quantities.requireInRange("--prefetch", prefetch, 1, 100_000);
     Quantities.requireInRange("--size", size, 0L, (long) ProducerOptions.MAX_RECORD_BYTES);
     if (records == null) {
-      records = prefetch < 100 ? 20_000L : 300_000L;
+      records = prefetch != null && prefetch < 100 ? 20_000L : 300_000L;
     }
     topic += "-" + System.currentTimeMillis();
     QueueSpec queue = QueueSpec.builder(topic, topic).build();
@@ -87,8 +87,11 @@ final class QueueBench extends ThroughputBench {
 
   private Trial.Phase sendAndDrain() throws InterruptedException {
     ProducerConfig config = ProducerConfig.builder().build();
-    try (var consumer =
-            client().queueConsumer(QueueConsumerConfig.builder(topic).prefetch(prefetch).build());
+    var queue = QueueConsumerConfig.builder(topic);
+    if (prefetch != null) {
+      queue.prefetch(prefetch);
+    }
+    try (var consumer = client().queueConsumer(queue.build());
         Trial trial = newTrial(config)) {
       Driver.Receiver receiver = (timeout, action) -> acknowledge(consumer.poll(timeout), action);
       trial.startSending(sender(config), new Trial.Load((int) size, false));
