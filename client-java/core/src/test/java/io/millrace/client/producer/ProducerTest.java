@@ -195,7 +195,7 @@ class ProducerTest {
   /** Checks only that the batches take at least some time, which a slow machine cannot break. */
   @Test
   void partialBatchesWaitForAFullWindowButNotForever() {
-    int batches = 250; // About twice the initial window.
+    int batches = 64; // Twice the initial window.
     cluster.createTopic("wide", 3 * batches);
     Producer<byte[], byte[]> producer =
         client.producer(ProducerConfig.builder().linger(Duration.ZERO).build());

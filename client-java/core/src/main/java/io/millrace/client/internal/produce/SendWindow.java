@@ -11,7 +11,7 @@ import java.util.concurrent.TimeUnit;
  *
  * <p>A long link needs many batches in flight, and a busy broker few. The time of an ack tells the
  * two apart, as in TCP Vegas (Brakmo and Peterson, 1995). While acks take little longer than the
- * fastest one, the limit doubles in each round trip. While they are late, it halves.
+ * fastest one, the limit nearly doubles in each round trip. While they are late, it halves.
  *
  * <p>Full batches cannot grow. They neither wait for the window nor count, so a busy partition
  * cannot keep the window closed to the quiet ones. A batch whose partition seems stuck stops
@@ -21,10 +21,12 @@ import java.util.concurrent.TimeUnit;
  */
 final class SendWindow {
   /** Enough for the broker to work on some batches while others wait for their fsync. */
-  static final int MIN_BATCHES = 16;
+  static final int MIN_BATCHES = 32;
 
-  static final int INITIAL_BATCHES = 128;
   static final int MAX_BATCHES = 1024;
+
+  /** The limit grows to at most this many times its use, so that an overload is soon contained. */
+  private static final int HEADROOM = 4;
 
   /** An ack is late if it takes half as long again as the fastest, and this much more. */
   private static final long JITTER_NANOS = TimeUnit.MILLISECONDS.toNanos(5);
@@ -38,7 +40,7 @@ final class SendWindow {
   /** When each counted batch was sent, oldest first. */
   private final Map<Object, Long> sentNanos = new LinkedHashMap<>();
 
-  private double limit = INITIAL_BATCHES;
+  private double limit = MIN_BATCHES;
   private long fastestNanos = Long.MAX_VALUE;
   private long measuredAtNanos;
   private long latestNanos;
@@ -62,8 +64,11 @@ final class SendWindow {
       fastestNanos = elapsedNanos;
       measuredAtNanos = nowNanos;
     }
-    boolean late = elapsedNanos > fastestNanos * 3 / 2 + JITTER_NANOS;
-    limit = late ? Math.max(MIN_BATCHES, limit - 0.5) : Math.min(MAX_BATCHES, limit + 1);
+    if (elapsedNanos > fastestNanos * 3 / 2 + JITTER_NANOS) {
+      limit = Math.max(MIN_BATCHES, limit - 0.5);
+    } else if (limit < Math.min(MAX_BATCHES, HEADROOM * sentNanos.size())) {
+      limit++;
+    }
   }
 
   /**

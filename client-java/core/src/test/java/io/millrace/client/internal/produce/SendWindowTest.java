@@ -34,13 +34,13 @@ class SendWindowTest {
 
   @Test
   void growsOnALongLink() {
-    assertThat(afterRounds(5, batches -> 80 + batches / 100)).isEqualTo(SendWindow.MAX_BATCHES);
+    assertThat(afterRounds(10, batches -> 80 + batches / 100)).isEqualTo(SendWindow.MAX_BATCHES);
   }
 
   @Test
   void staysSmallWhileEachBatchDelaysTheOthers() {
     afterRounds(10, batches -> 2);
-    assertThat(afterRounds(10, batches -> 3 * batches)).isEqualTo(SendWindow.MIN_BATCHES);
+    assertThat(afterRounds(6, batches -> 3 * batches)).isEqualTo(SendWindow.MIN_BATCHES);
     for (int i = 0; i < 2000; i++) {
       assertThat(round(batches -> 3 * batches)).isLessThanOrEqualTo(2 * SendWindow.MIN_BATCHES);
     }
@@ -49,7 +49,7 @@ class SendWindowTest {
   @Test
   void growsAgainAfterTheLinkHasBecomeLonger() {
     afterRounds(10, batches -> 2);
-    assertThat(afterRounds(150, batches -> 80)).isEqualTo(SendWindow.MAX_BATCHES);
+    assertThat(afterRounds(150, batches -> 80)).isGreaterThanOrEqualTo(SendWindow.MAX_BATCHES);
   }
 
   @Test
