@@ -13,10 +13,11 @@ import io.millrace.broker.common.Status;
 import io.millrace.broker.partition.Partition;
 import io.millrace.broker.replica.Replica;
 import io.millrace.protocol.message.PeerPingRequest.Symptom;
-import java.util.ArrayList;
 import java.util.EnumMap;
+import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ScheduledExecutorService;
 import java.util.concurrent.TimeUnit;
@@ -182,8 +183,12 @@ public final class LeaderTransfers implements AutoCloseable {
   /** Transfers all partition leaderships before shutdown, waiting up to {@code maxMillis}. */
   public void transferAll(long maxMillis) throws InterruptedException {
     long deadline = Platform.current().nanoTime() + TimeUnit.MILLISECONDS.toNanos(maxMillis);
-    List<Partition> led = beginTransfers(policies.get(), Relief.EVERYTHING);
-    while (led.stream().anyMatch(p -> p.leaderTerm() != 0)
+    var transfers = beginTransfers(policies.get(), Relief.EVERYTHING);
+    Set<Partition> led = transfers.keySet();
+    // Nothing comes of a transfer that was rejected, as when all brokers stop together.
+    while (transfers.entrySet().stream()
+            .anyMatch(
+                each -> each.getKey().leaderTerm() != 0 && each.getValue().getNow(Status.OK).isOk())
         && Platform.current().nanoTime() < deadline) {
       Platform.current().sleep(TimeUnit.MILLISECONDS.toNanos(POLL_MILLIS));
     }
@@ -194,8 +199,9 @@ public final class LeaderTransfers implements AutoCloseable {
   /**
    * Starts a transfer for every led partition that has a successor, and returns those partitions.
    */
-  private List<Partition> beginTransfers(LeadershipPolicy policy, Relief reason) {
-    List<Partition> led = new ArrayList<>();
+  private Map<Partition, CompletableFuture<Status>> beginTransfers(
+      LeadershipPolicy policy, Relief reason) {
+    Map<Partition, CompletableFuture<Status>> led = new LinkedHashMap<>();
     for (Partition partition : partitions.all()) {
       if (reason == Relief.BUSY_PARTITIONS && !partition.hasProposalsInFlight()) {
         continue;
@@ -205,8 +211,7 @@ public final class LeaderTransfers implements AutoCloseable {
               ReplicaId.raftGroupName(partition.id().topicId(), partition.id().partition()));
       Integer to = replica == null ? null : successor(replica, policy, reason);
       if (replica != null && to != null) {
-        transfer(partition, replica, to);
-        led.add(partition);
+        led.put(partition, transfer(partition, replica, to));
       }
     }
     return led;
