@@ -26,6 +26,7 @@ import org.rocksdb.WriteOptions;
 final class RocksRows implements SortedRows {
 
   private static final int BLOOM_BITS_PER_KEY = 10;
+  private static final double MEMTABLE_BLOOM_RATIO = 0.05;
   private static final int MAX_OPEN_FILES = 128;
   private static final long BASE_LEVEL_BYTES = 32 << 20;
 
@@ -62,6 +63,9 @@ final class RocksRows implements SortedRows {
             .setCreateIfMissing(true)
             .setTableFormatConfig(tables)
             .setWriteBufferSize(bufferBytes)
+            // Most message ids and new keys are looked up in vain, which these filters make cheap.
+            .setMemtableWholeKeyFiltering(true)
+            .setMemtablePrefixBloomSizeRatio(MEMTABLE_BLOOM_RATIO)
             .setMaxOpenFiles(MAX_OPEN_FILES)
             // Every few flushes rewrite this level, and a flush can be small.
             .setMaxBytesForLevelBase(BASE_LEVEL_BYTES)
