@@ -61,7 +61,7 @@ public final class Redrive {
 
   private static final int MARK_EVERY = 100;
   private static final long MARK_MILLIS = 1_000;
-  private static final long POLL_MILLIS = 100;
+  private static final long MAX_POLL_MILLIS = 100;
 
   /** Paces a run and receives its progress. It is called on the thread that calls {@link #run}. */
   public interface Listener {
@@ -162,13 +162,13 @@ public final class Redrive {
   private boolean awaitOutcomes(BooleanSupplier condition, Listener listener)
       throws InterruptedException {
     Deadline patience = Deadline.after(timeout.toMillis());
-    while (!condition.getAsBoolean()) {
+    for (long pause = 1; !condition.getAsBoolean(); pause = Math.min(2 * pause, MAX_POLL_MILLIS)) {
       if (copies.unfinished() == 0
           || patience.remainingMillis() == 0
           || !listener.waiting(sent, copies.processed())) {
         return false;
       }
-      Thread.sleep(POLL_MILLIS);
+      Thread.sleep(pause);
       storeMarksIfDue();
       if (copies.update()) {
         patience = Deadline.after(timeout.toMillis());

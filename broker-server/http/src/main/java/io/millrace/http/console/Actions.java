@@ -1,7 +1,5 @@
 package io.millrace.http.console;
 
-import io.millrace.broker.common.Platform;
-import io.millrace.broker.io.RateThrottler;
 import io.millrace.client.MillraceClient;
 import io.millrace.client.admin.OffsetSpec;
 import io.millrace.client.internal.network.BrokerAddress;
@@ -34,9 +32,6 @@ final class Actions {
 
   /** A redrive stops after this time, so that it ends before its HTTP connection does. */
   private static final long REDRIVE_MILLIS = 20_000;
-
-  // The default of `dlq redrive`.
-  private static final long REDRIVE_RECORDS_PER_SECOND = 100;
 
   /** A redrive holds a few copies of a record on the broker's heap. */
   private static final long MAX_REDRIVEN_BYTES = 2 << 20;
@@ -111,12 +106,11 @@ final class Actions {
           "requested a redrive of %s of the %s open dead letters in %s"
               .formatted(Math.min(count, letters.open()), letters.open(), letters.topic()));
       Deadline deadline = Deadline.after(REDRIVE_MILLIS);
-      var throttler = RateThrottler.ofSystem(REDRIVE_RECORDS_PER_SECOND);
+
       var listener =
           new Redrive.Listener() {
             @Override
-            public boolean beforeSend(long sent, long processed) throws InterruptedException {
-              Platform.current().sleep(throttler.reserve(1));
+            public boolean beforeSend(long sent, long processed) {
               return waiting(sent, processed);
             }
 

@@ -33,8 +33,7 @@ final class DlqRedriveCommand extends ClientCommand {
   @Option(
       names = "--rate",
       paramLabel = "N",
-      defaultValue = "100",
-      description = "Records per second, or 0 for no limit. Default: 100")
+      description = "Maximum records per second. Default: as fast as they are processed")
   private double rate;
 
   @Option(
