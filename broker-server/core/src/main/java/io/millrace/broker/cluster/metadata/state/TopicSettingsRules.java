@@ -22,7 +22,7 @@ public final class TopicSettingsRules {
 
   public static final int MAX_NAME_LENGTH = 249;
 
-  /** Each partition is a Raft group. See docs/reference/cost-of-partitions.md. */
+  /** Each partition is a Raft group. See docs/reference/performance.md. */
   public static final int MAX_PARTITIONS = 1000;
 
   public static final int DEFAULT_PARTITIONS = 1;
