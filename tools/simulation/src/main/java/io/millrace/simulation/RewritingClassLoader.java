@@ -54,6 +54,7 @@ final class RewritingClassLoader extends ClassLoader {
   private static final Set<String> REDIRECTED_IN_CLIENT =
       Set.of(
           "ConcurrentHashMap.newKeySet",
+          "Runtime.addShutdownHook",
           "Math.random",
           "UUID.randomUUID",
           "SecureRandom.nextLong",

@@ -160,6 +160,9 @@ public final class RedirectedCalls {
         });
   }
 
+  /** A simulated process never exits, and the real JVM would keep it in memory for the hook. */
+  public static void addShutdownHook(Runtime unused, Thread hook) {}
+
   // Waiting
 
   public static void parkNanos(Object blocker, long nanos) {
