@@ -81,8 +81,8 @@ final class KafkaCoordinator
   /** Suffices for a stable group, because each of its requests also handles the due timeouts. */
   private static final long STABLE_TICK_MILLIS = 1000;
 
-  /** Unchanged offsets are written again this often in each retention time. */
-  private static final int RENEWALS = 100;
+  /** A group without members writes its unchanged offsets again after this time. */
+  private static final long RENEWAL_MILLIS = 60_000;
 
   /** Enough to remember the last commit in about 20,000 partitions. */
   private static final long KNOWN_OFFSET_BYTES = 4 << 20;
@@ -189,10 +189,14 @@ final class KafkaCoordinator
       }
     }
 
-    /** Keeps a consumer that commits, but is no member and makes no progress, from expiring. */
+    /** Keeps a consumer that commits, but is no member and makes no progress, from looking idle. */
     void renewOffsetsIfDue() {
       long retentionMillis = services.config().get(BrokerConfig.OFFSET_RETENTION_MILLIS);
-      if (retentionMillis > 0 && nowMillis() - renewedMillis >= retentionMillis / RENEWALS) {
+      long dueAfterMillis =
+          retentionMillis == 0 ? RENEWAL_MILLIS : Math.min(RENEWAL_MILLIS, retentionMillis / 10);
+      if (nowMillis() - renewedMillis >= dueAfterMillis
+          && membership.isUnused()
+          && consumers.isEmpty()) {
         renewedMillis = nowMillis();
         replicated.requireRenewal();
       }
@@ -529,7 +533,7 @@ final class KafkaCoordinator
     Group group = groups.get(name);
     if (group != null) {
       partitions.forEach(group.replicated.known::use);
-      partitions.forEach(group.replicated.known::forget);
+      partitions.forEach(group.replicated::forget);
     }
   }
 

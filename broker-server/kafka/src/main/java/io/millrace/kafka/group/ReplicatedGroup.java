@@ -103,6 +103,9 @@ final class ReplicatedGroup {
   /** The partitions whose first write waits until the entry lists them as used. */
   private final Set<PartitionKey> unlisted = new HashSet<>();
 
+  /** The partitions that somebody else may have written while a write was in flight. */
+  private final Set<PartitionKey> overtaken = new HashSet<>();
+
   private boolean appending;
   private boolean needsNewEpoch = true;
   private boolean renewal;
@@ -240,6 +243,13 @@ final class ReplicatedGroup {
             (responses, confirmed) -> {
               confirmed.maybeThrow();
               responses.forEach((partition, response) -> add(result, partition, response));
+              // A partition that has lost its last entries must get the next commit again.
+              responses.keySet().stream()
+                  .filter(each -> !result.unknown().contains(each))
+                  .filter(
+                      each ->
+                          !known.get(each).equals(Optional.ofNullable(result.offsets().get(each))))
+                  .forEach(known::forget);
               return result;
             });
   }
@@ -356,7 +366,8 @@ final class ReplicatedGroup {
       needsNewEpoch = true;
     }
     Write write = inFlight.remove(partition);
-    if (requireNonNull(write).isStaged() || result.staged()) {
+    boolean wasOvertaken = overtaken.remove(partition);
+    if (requireNonNull(write).isStaged() || result.staged() || wasOvertaken) {
       known.forget(partition); // Only the partition learns whether the offset takes effect.
     } else if (result.code() == ErrorCode.NONE && !closed) {
       known.remember(partition, write.offset);
@@ -384,6 +395,14 @@ final class ReplicatedGroup {
    */
   void requireNewEpoch() {
     needsNewEpoch = true;
+  }
+
+  /** Forgets the offset of a partition that somebody else writes. */
+  void forget(PartitionKey partition) {
+    known.forget(partition);
+    if (inFlight.containsKey(partition)) {
+      overtaken.add(partition);
+    }
   }
 
   /** Makes the next write store its unchanged offsets too, which shows that the group is in use. */

@@ -276,6 +276,31 @@ class ReplicatedGroupProperties {
     assertThat(writesOfTenCommits.getAsInt()).isEqualTo(10);
   }
 
+  @Example
+  void offsetThatSomebodyElseHasChangedIsWrittenAgain() {
+    Cluster cluster = new Cluster(new Random(1));
+    cluster.timesOut = false;
+    cluster.alwaysAvailable = true;
+    ReplicatedGroup group = cluster.load();
+    commit(group, 7, new TreeSet<>());
+    while (cluster.commits == 0) {
+      cluster.deliver();
+    }
+    cluster.commit(3, 0); // A tool's commit overtakes the response.
+    group.forget(PARTITION);
+    cluster.drain();
+    commit(group, 7, new TreeSet<>());
+    cluster.drain();
+    assertThat(cluster.offset()).isEqualTo(7);
+
+    cluster.commit(3, 0); // The partition loses its last entry, and a consumer reads that.
+    group.read(List.of(PARTITION));
+    cluster.drain();
+    commit(group, 7, new TreeSet<>());
+    cluster.drain();
+    assertThat(cluster.offset()).isEqualTo(7);
+  }
+
   /** Offsets repeat and go back, so a commit that was wrongly skipped shows. */
   @Property(tries = 200)
   void acknowledgedCommitIsStoredWhetherOrNotItWasWritten(@ForAll long seed) {
