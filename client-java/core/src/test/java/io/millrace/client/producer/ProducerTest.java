@@ -195,7 +195,7 @@ class ProducerTest {
   /** Checks only that the batches take at least some time, which a slow machine cannot break. */
   @Test
   void partialBatchesWaitForAFullWindowButNotForever() {
-    int batches = 64; // Twice the initial window.
+    int batches = 256; // Eight windows, of which each counts for 50 ms.
     cluster.createTopic("wide", 3 * batches);
     Producer<byte[], byte[]> producer =
         client.producer(ProducerConfig.builder().linger(Duration.ZERO).build());
@@ -213,7 +213,7 @@ class ProducerTest {
         .until(
             () -> cluster.endOffsets("wide").stream().mapToLong(end -> end).sum() == 1 + batches);
 
-    assertThat(Duration.ofNanos(System.nanoTime() - start)).isGreaterThan(Duration.ofMillis(500));
+    assertThat(Duration.ofNanos(System.nanoTime() - start)).isGreaterThan(Duration.ofMillis(350));
   }
 
   @Test

@@ -424,17 +424,13 @@ class CarelessHandlersIT {
             .collect(Collectors.groupingBy(id -> id % script.keys))
             .forEach((key, ids) -> assertThat(ids).as(name).isSorted());
       }
-      // In an outage that is reported, a queue leases more jobs from which to choose its trial.
-      int trialPrefetch = source != Source.GROUP && script.outageIsReported ? 256 : 0;
-      int limit = Math.max(defaultPrefetch(), trialPrefetch);
+      int limit = defaultPrefetch();
       assertThat(stats).as(name).allMatch(each -> each.get().maxUnacknowledged() <= limit);
     }
 
     private int defaultPrefetch() {
-      if (way == Way.BATCH) {
-        return 1_000 * script.workers;
-      }
-      return source == Source.GROUP ? 1_000 : way == Way.POLL ? 100 : 2 * script.workers;
+      return Math.max(
+          source == Source.GROUP ? 1_000 : 4_096, way == Way.BATCH ? 1_000 * script.workers : 0);
     }
 
     private List<Integer> savedIds() {

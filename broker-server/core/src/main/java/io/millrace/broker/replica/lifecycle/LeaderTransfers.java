@@ -187,8 +187,7 @@ public final class LeaderTransfers implements AutoCloseable {
     Set<Partition> led = transfers.keySet();
     // Nothing comes of a transfer that was rejected, as when all brokers stop together.
     while (transfers.entrySet().stream()
-            .anyMatch(
-                each -> each.getKey().leaderTerm() != 0 && each.getValue().getNow(Status.OK).isOk())
+            .anyMatch(each -> each.getKey().leaderTerm() != 0 && mayYetSucceed(each.getValue()))
         && Platform.current().nanoTime() < deadline) {
       Platform.current().sleep(TimeUnit.MILLISECONDS.toNanos(POLL_MILLIS));
     }
@@ -199,6 +198,10 @@ public final class LeaderTransfers implements AutoCloseable {
   /**
    * Starts a transfer for every led partition that has a successor, and returns those partitions.
    */
+  private static boolean mayYetSucceed(CompletableFuture<Status> transfer) {
+    return !transfer.isCompletedExceptionally() && transfer.getNow(Status.OK).isOk();
+  }
+
   private Map<Partition, CompletableFuture<Status>> beginTransfers(
       LeadershipPolicy policy, Relief reason) {
     Map<Partition, CompletableFuture<Status>> led = new LinkedHashMap<>();

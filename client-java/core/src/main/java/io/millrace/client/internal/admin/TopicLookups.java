@@ -1,5 +1,8 @@
 package io.millrace.client.internal.admin;
 
+import static java.util.Objects.requireNonNull;
+import static java.util.concurrent.CompletableFuture.completedFuture;
+
 import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.millrace.client.errors.UnknownTopicException;
 import io.millrace.client.internal.ClientContext;
@@ -60,7 +63,33 @@ final class TopicLookups {
     if (isNew) {
       send(request);
     }
-    return request.topics.thenApply(topics -> checked(name, topics.get(name)));
+    return request.topics.thenCompose(
+        topics ->
+            isNotReady(topics.get(name))
+                ? findAlone(name, deadline)
+                : completedFuture(checked(name, topics.get(name))));
+  }
+
+  /** Retries one topic, so that the others of its request need not wait for it. */
+  private CompletableFuture<TopicInfo> findAlone(String name, Deadline deadline) {
+    var request = MetadataRequest.newBuilder().addTopics(name);
+    return context
+        .requests()
+        .toAnyBroker(
+            Api.METADATA,
+            deadline,
+            ctx -> request.setContext(ctx).build(),
+            response -> {
+              TopicInfo topic = byName(response).get(name);
+              if (isNotReady(topic)) {
+                throw new BrokerErrorException(requireNonNull(topic).getError(), 0);
+              }
+              return checked(name, topic);
+            });
+  }
+
+  private static boolean isNotReady(@Nullable TopicInfo topic) {
+    return topic != null && ErrorCode.of(topic.getError().getCode()) == ErrorCode.NOT_READY;
   }
 
   private void send(Request request) {
@@ -88,15 +117,9 @@ final class TopicLookups {
     return MetadataRequest.newBuilder().addAllTopics(request.names);
   }
 
-  /** Throws a retriable error of any topic, so that the request is repeated. */
   private static Map<String, TopicInfo> byName(MetadataResponse response) {
     Map<String, TopicInfo> topics = new HashMap<>();
-    for (TopicInfo topic : response.getTopicsList()) {
-      if (ErrorCode.of(topic.getError().getCode()) == ErrorCode.NOT_READY) {
-        throw new BrokerErrorException(topic.getError(), 0);
-      }
-      topics.put(topic.getName(), topic);
-    }
+    response.getTopicsList().forEach(topic -> topics.put(topic.getName(), topic));
     return topics;
   }
 

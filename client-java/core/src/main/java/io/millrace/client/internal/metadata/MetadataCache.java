@@ -264,7 +264,7 @@ public final class MetadataCache {
       }
       running = true;
       long sinceLast = Ticks.now() - lastStartNanos;
-      // Errors could cause a storm of refreshes. A caller that waits for one is not held back.
+      // The interval keeps errors from causing a storm of refreshes. It is not for new requests.
       delayNanos =
           fresh ? 0 : TimeUnit.MILLISECONDS.toNanos(MIN_REFRESH_INTERVAL_MILLIS) - sinceLast;
       if (failures > 0) {

@@ -46,7 +46,7 @@ final class BatchScheduler {
   private static final long EXPIRY_INTERVAL_NANOS = TimeUnit.MILLISECONDS.toNanos(10);
 
   /** The longest that a partial batch waits for a busy broker, unless the linger is longer. */
-  private static final long MAX_BUSY_WAIT_NANOS = TimeUnit.MILLISECONDS.toNanos(50);
+  static final long MAX_BUSY_WAIT_NANOS = TimeUnit.MILLISECONDS.toNanos(50);
 
   private final ClientContext context;
   private final ProducerConfig config;

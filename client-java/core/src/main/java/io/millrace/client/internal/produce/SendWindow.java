@@ -34,8 +34,12 @@ final class SendWindow {
   /** After this time at the smallest limit, the link itself may have become slower. */
   private static final long REMEASURE_NANOS = TimeUnit.SECONDS.toNanos(10);
 
-  /** A batch seems stuck after this many times the latest ack, and never before a stall. */
+  /**
+   * A batch seems stuck after this many times the latest ack, and at the latest after the limit.
+   */
   private static final int STUCK_FACTOR = 4;
+
+  private static final long MAX_STUCK_NANOS = TimeUnit.SECONDS.toNanos(2);
 
   /** When each counted batch was sent, oldest first. */
   private final Map<Object, Long> sentNanos = new LinkedHashMap<>();
@@ -78,8 +82,9 @@ final class SendWindow {
   long nextSendNanos(long nowNanos) {
     while (sentNanos.size() >= limit) {
       var oldest = sentNanos.entrySet().iterator().next();
+      long stuckNanos = Math.min(STUCK_FACTOR * latestNanos, MAX_STUCK_NANOS);
       long countsUntilNanos =
-          oldest.getValue() + Math.max(BatchScheduler.STALL_NANOS, STUCK_FACTOR * latestNanos);
+          oldest.getValue() + Math.max(BatchScheduler.MAX_BUSY_WAIT_NANOS, stuckNanos);
       if (countsUntilNanos > nowNanos) {
         return countsUntilNanos;
       }

@@ -24,7 +24,6 @@ import java.util.function.Consumer;
 /** Implements {@link QueueConsumer} on the application's threads. */
 public final class PollingQueueConsumer<K, V> implements QueueConsumer<K, V>, StagedClose {
 
-  /** Leaves room for records that the application never settles, and that wait for their lease. */
   private final QueueConsumerConfig config;
 
   private final RecordDecoder<K, V> decoder;

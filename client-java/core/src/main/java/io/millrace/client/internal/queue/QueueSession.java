@@ -698,8 +698,9 @@ final class QueueSession implements RecordSource<Delivery>, Session {
   }
 
   private void flush() {
-    requireNonNull(settler).send(unsent);
-    unsent.clear();
+    List<Item> items = List.copyOf(unsent);
+    unsent.clear(); // First, because a settlement that fails at once leads back here.
+    requireNonNull(settler).send(items);
     receiveSoon();
   }
 

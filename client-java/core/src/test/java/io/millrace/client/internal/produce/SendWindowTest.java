@@ -58,7 +58,7 @@ class SendWindowTest {
     while (window.nextSendNanos(now) <= now) {
       window.sent(new Object(), now);
     }
-    assertThat(window.nextSendNanos(now)).isEqualTo(now + BatchScheduler.STALL_NANOS);
+    assertThat(window.nextSendNanos(now)).isEqualTo(now + BatchScheduler.MAX_BUSY_WAIT_NANOS);
     window.acknowledged(new Object(), 600 * MILLI, now);
     assertThat(window.nextSendNanos(now + BatchScheduler.STALL_NANOS))
         .isGreaterThan(now + 600 * MILLI);
