@@ -35,6 +35,7 @@ import java.util.concurrent.ExecutionException;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
 import java.util.function.BooleanSupplier;
+import java.util.function.IntSupplier;
 import java.util.function.LongSupplier;
 import java.util.function.Predicate;
 import org.jspecify.annotations.Nullable;
@@ -154,7 +155,9 @@ public final class Reconciler {
     List<ReplicaId> removed = removedHere(state);
     report(
         "removed",
-        current ? delete(removed, 1, ids -> local.discard(ids.get(0)), () -> false) : List.of(),
+        current
+            ? delete(removed, () -> 1, ids -> local.discard(ids.get(0)), () -> false)
+            : List.of(),
         MetadataCommands::replicasRemoved);
 
     Set<ReplicaId> running = local.running();
@@ -179,11 +182,13 @@ public final class Reconciler {
     Set<ReplicaId> directories = local.directories();
     Set<ReplicaId> deleted = deletedHere(state, directories);
     long untilMillis = nowMillis.getAsLong() + DELETION_MILLIS;
+    // A batch cannot give way, so none begins while newer metadata is waiting.
+    IntSupplier batchSize = () -> metadata.state().index() > state.index() ? 1 : DELETE_BATCH_SIZE;
     BooleanSupplier givesWay =
         () -> nowMillis.getAsLong() >= untilMillis && metadata.state().index() > state.index();
     report(
         "removed",
-        delete(deleted, DELETE_BATCH_SIZE, this::deleteWithTopic, givesWay),
+        delete(deleted, batchSize, this::deleteWithTopic, givesWay),
         MetadataCommands::replicasRemoved);
     if (current && !stopped) {
       quarantineUnknown(state, directories);
@@ -430,16 +435,18 @@ public final class Reconciler {
    * fails is repeated one by one, so that a bad directory does not keep the others.
    */
   private List<ReplicaId> delete(
-      Collection<ReplicaId> replicas, int batchSize, Deletion deletion, BooleanSupplier givesWay) {
+      Collection<ReplicaId> replicas,
+      IntSupplier batchSize,
+      Deletion deletion,
+      BooleanSupplier givesWay) {
     List<ReplicaId> due =
         replicas.stream()
             .filter(id -> !reported.containsKey(id) && retries.isDue(id, nowMillis.getAsLong()))
             .toList();
     List<ReplicaId> deleted = new ArrayList<>();
-    for (int from = 0;
-        from < due.size() && !stopped && !givesWay.getAsBoolean();
-        from += batchSize) {
-      List<ReplicaId> batch = due.subList(from, Math.min(due.size(), from + batchSize));
+    for (int from = 0; from < due.size() && !stopped && !givesWay.getAsBoolean(); ) {
+      List<ReplicaId> batch = due.subList(from, Math.min(due.size(), from + batchSize.getAsInt()));
+      from += batch.size();
       try {
         deletion.delete(batch);
         batch.forEach(notStarted::remove);
@@ -448,7 +455,7 @@ public final class Reconciler {
         if (batch.size() == 1) {
           failed(batch.get(0), "cannot remove the replica: " + e.getMessage(), e);
         } else {
-          deleted.addAll(delete(batch, 1, deletion, givesWay));
+          deleted.addAll(delete(batch, () -> 1, deletion, givesWay));
         }
       }
     }

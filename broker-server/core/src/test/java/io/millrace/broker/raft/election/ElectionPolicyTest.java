@@ -219,6 +219,7 @@ class ElectionPolicyTest {
   void firstCandidateAsksAtOnceAndThenLeavesTimeForThePreVote() {
     var first = new FakeReplica("orders-0", PREFERRED);
     first.term = 0;
+    first.leader = 0;
     first.policy.beginFastElection(ElectionPolicy.NO_BROKER, 0, 0);
     first.policy.tick(100);
     assertThat(first.timers).containsExactly(5, 100);
