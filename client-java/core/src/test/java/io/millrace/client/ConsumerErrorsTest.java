@@ -181,7 +181,7 @@ class ConsumerErrorsTest extends ConsumerFixture {
               throw new PermanentFailureException("poison");
             });
     assertThatThrownBy(subscription::awaitTermination).hasMessageContaining("MALFORMED_REQUEST");
-    assertThat(errors).hasSize(1);
+    await().untilAsserted(() -> assertThat(errors).hasSize(1));
     assertThat(committed("one", 0)).isNotPositive();
   }
 
@@ -196,7 +196,7 @@ class ConsumerErrorsTest extends ConsumerFixture {
               throw error;
             });
     assertThatThrownBy(subscription::awaitTermination).hasCause(error);
-    assertThat(errors).hasSize(1);
+    await().untilAsserted(() -> assertThat(errors).hasSize(1));
     assertThat(subscription.stats().deadLetters()).isZero();
     assertThat(cluster.members("g")).isEmpty();
 
