@@ -264,6 +264,18 @@ class ConsumerMembershipTest extends ConsumerFixture {
   }
 
   @Test
+  void problemEndsWhenTheCoordinatorIsBackInsteadOfWithTheNextLongPoll() {
+    var config = config("one").sessionTimeout(Duration.ofHours(1)).build();
+    Subscription consumer = client.subscribe(config, this::see);
+    produce("one", 0, 0, 1);
+    await().until(() -> committed("one", 0) == 1);
+    cluster.broker(1).stop();
+    await().until(() -> consumer.health().contains("without a coordinator"));
+    cluster.broker(1).start();
+    await().until(() -> !consumer.health().contains("without a coordinator"));
+  }
+
+  @Test
   void keepsConsumingDuringCoordinatorFailover() {
     Subscription consumer = client.subscribe(config("one").build(), this::see);
     await().until(() -> consumer.assignment().size() == 1);

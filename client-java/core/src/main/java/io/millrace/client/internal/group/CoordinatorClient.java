@@ -125,6 +125,10 @@ final class CoordinatorClient {
             error -> complete(address, () -> handleError(error)));
     GroupHeartbeatRequest.Builder request = toRequest(heartbeat);
     long timeout = request.getMaxWaitMillis() + RESPONSE_GRACE_MILLIS;
+    if (failures > 0) {
+      // Only a response clears the last error, so the coordinator must not hold this one back.
+      request.setMaxWaitMillis(0);
+    }
     request.setContext(metadata.context(timeout));
     session
         .context
