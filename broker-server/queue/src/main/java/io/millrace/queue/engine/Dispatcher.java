@@ -110,6 +110,7 @@ public final class Dispatcher implements PartitionChooser.Candidate {
   private final QueueLog log;
   private final ChangeBatcher batcher;
   private final ScanPace pace = new ScanPace();
+  private boolean scanWaitsForItsTurn;
 
   /** The waiting polls, by what ends their wait. */
   private final Map<Poll.Demand, Set<Poll>> polls = new LinkedHashMap<>();
@@ -316,7 +317,9 @@ public final class Dispatcher implements PartitionChooser.Candidate {
       advance();
       servePolls();
       batcher.flush(); // Replicate while scanning.
-      scan();
+      if (!scanWaitsForItsTurn) {
+        scan();
+      }
       copyDeadLetters();
       timer.cancel(false);
       long delay = engine().nextTimer() - service.clock.clusterMillis();
@@ -333,7 +336,7 @@ public final class Dispatcher implements PartitionChooser.Candidate {
     engine().advance(service.clock.now());
   }
 
-  /** Indexes the next records. */
+  /** Indexes the next records. The rest of a backlog takes turns with the thread's other scans. */
   private void scan() {
     long end = log.stableEnd();
     owner.copySelections(queue.getId(), state); // Second, so that none below the end is missing.
@@ -346,6 +349,10 @@ public final class Dispatcher implements PartitionChooser.Candidate {
         engine().index(records);
         pace.stepEnded(records.size(), service.clock.monotonicMillis() - startMillis);
         wake.run();
+        if (!scanWaitsForItsTurn && !engine().unindexed(end).isEmpty()) {
+          scanWaitsForItsTurn = true;
+          thread.executeInTurn(() -> guarded(this::resumeScan));
+        }
       }
     }
     engine().saveResumeOffset(RESUME_DISTANCE);
@@ -353,6 +360,11 @@ public final class Dispatcher implements PartitionChooser.Candidate {
         !indexFull
             && engine().scanPosition() < Math.min(openHighWatermark, log.stableEnd())
             && !PartitionChooser.hasReadyFrom(QueuePriority.PRIORITY_NONE, List.of(this));
+  }
+
+  private void resumeScan() {
+    scanWaitsForItsTurn = false;
+    step();
   }
 
   /** Returns whether deliveries wait for the scan of the records that this leader has inherited. */

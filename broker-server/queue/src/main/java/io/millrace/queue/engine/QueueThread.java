@@ -1,6 +1,8 @@
 package io.millrace.queue.engine;
 
 import io.millrace.broker.common.BrokerExecutors;
+import java.util.ArrayDeque;
+import java.util.Queue;
 import java.util.concurrent.Executor;
 import java.util.concurrent.Future;
 import java.util.concurrent.ScheduledExecutorService;
@@ -16,6 +18,9 @@ public final class QueueThread implements Executor, AutoCloseable {
 
   private final ScheduledExecutorService executor;
 
+  /** The tasks of {@link #executeInTurn}. Only the first is in the executor's queue. */
+  private final Queue<Runnable> turns = new ArrayDeque<>();
+
   QueueThread(BrokerExecutors executors) {
     executor = executors.newBackgroundScheduler("queues", 1);
   }
@@ -23,6 +28,28 @@ public final class QueueThread implements Executor, AutoCloseable {
   @Override
   public void execute(Runnable task) {
     executor.execute(task);
+  }
+
+  /**
+   * Runs a slow task after the earlier slow ones. Other tasks go between any two of them, so an ack
+   * waits for one step of one scan, and not for a step of every partition. Call it on this thread.
+   */
+  void executeInTurn(Runnable task) {
+    turns.add(task);
+    if (turns.size() == 1) {
+      execute(this::takeTurn);
+    }
+  }
+
+  private void takeTurn() {
+    try {
+      turns.element().run();
+    } finally {
+      turns.remove();
+      if (!turns.isEmpty()) {
+        execute(this::takeTurn);
+      }
+    }
   }
 
   Future<?> schedule(long delayMillis, Runnable task) {

@@ -2,7 +2,7 @@ package io.millrace.queue.engine;
 
 /**
  * Sizes the steps of a scan so that each takes a few milliseconds. Every receive and ack on the
- * thread waits for the current step, and a record of an ordered queue costs fifty times as much to
+ * thread waits for the current step, and a record of an ordered queue costs many times as much to
  * index as a plain one.
  *
  * <p>In the worst case the whole machine is slow, and the scan goes on in its smallest steps. Not
