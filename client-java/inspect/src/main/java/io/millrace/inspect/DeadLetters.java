@@ -140,6 +140,12 @@ public final class DeadLetters {
   /** Receives dead letters until it returns false. */
   public interface Visitor {
     boolean visit(ConsumerRecord<byte[], byte[]> letter) throws InterruptedException;
+
+    /**
+     * Adds the letters that it has accepted to the marker, unless {@link #visit} does. The offsets
+     * that follow them hold no open record, and are marked only together with them.
+     */
+    default void flush() throws InterruptedException {}
   }
 
   /**
@@ -165,7 +171,7 @@ public final class DeadLetters {
             break;
           }
           for (var letter : chunk) {
-            marker.addGap(tp, next.put(tp, letter.offset() + 1), letter.offset());
+            skip(tp, next.put(tp, letter.offset() + 1), letter.offset(), visitor);
             if (selection.matches(letter) && (!visitor.visit(letter) || --left == 0)) {
               return;
             }
@@ -173,7 +179,17 @@ public final class DeadLetters {
         }
       }
     }
-    next.forEach((tp, first) -> marker.addGap(tp, first, end(tp)));
+    for (var rest : next.entrySet()) {
+      skip(rest.getKey(), rest.getValue(), end(rest.getKey()), visitor);
+    }
+  }
+
+  private void skip(TopicPartition tp, long first, long end, Visitor visitor)
+      throws InterruptedException {
+    if (first < end) {
+      visitor.flush();
+      marker.addGap(tp, first, end);
+    }
   }
 
   /** Decodes about {@link #CHUNK_BYTES} of a batch's open records, from an offset on. */
@@ -287,9 +303,6 @@ public final class DeadLetters {
      * before them to be marked, so that they use up no range.
      */
     private void addGap(TopicPartition tp, long first, long end) {
-      if (first >= end) {
-        return;
-      }
       List<ProcessedRange> ranges = pending.getOrDefault(tp, List.of());
       CommittedOffset mark = marks.get(tp);
       if (first == start(tp)

@@ -15,6 +15,7 @@ import io.millrace.client.producer.MessageIds;
 import io.millrace.client.producer.Producer;
 import io.millrace.client.producer.ProducerConfig;
 import io.millrace.client.producer.ProducerRecord;
+import io.millrace.client.producer.RecordMetadata;
 import io.millrace.common.Compression;
 import io.millrace.common.DeadLetterNames;
 import io.millrace.common.ErrorCode;
@@ -24,10 +25,14 @@ import io.millrace.common.MillraceException;
 import io.millrace.common.QueueHeaders;
 import io.millrace.common.TopicPartition;
 import java.time.Duration;
+import java.util.ArrayDeque;
 import java.util.ArrayList;
+import java.util.Arrays;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.Queue;
+import java.util.concurrent.CompletableFuture;
 import java.util.function.BooleanSupplier;
 import org.jspecify.annotations.Nullable;
 
@@ -35,8 +40,8 @@ import org.jspecify.annotations.Nullable;
  * Sends dead letters back for processing.
  *
  * <p>A record is appended to its original topic, with a header that makes all other groups skip it.
- * Records are sent one at a time to preserve their order, and are marked after they are
- * acknowledged. After a crash, the next run may resend a few.
+ * It is marked after its ack, so the run after a crash may resend up to 100 records. A record waits
+ * for the ack of the previous one with its key, because it would overtake one whose send fails.
  *
  * <p>The run begins with a few records, and each that is processed lets it send two more, as in
  * TCP's slow start (RFC 5681). One that fails again earns nothing. So a handler that is still
@@ -60,6 +65,7 @@ public final class Redrive {
   private static final int MAX_UNPROCESSED = 500;
 
   private static final int MARK_EVERY = 100;
+  private static final long MAX_IN_FLIGHT_BYTES = 1 << 20;
   private static final long MARK_MILLIS = 1_000;
   private static final long MAX_POLL_MILLIS = 100;
 
@@ -92,6 +98,10 @@ public final class Redrive {
       boolean stopped,
       @Nullable String problem) {}
 
+  /** A dead letter whose copy has been handed to the producer. */
+  private record Send(
+      ConsumerRecord<byte[], byte[]> letter, CompletableFuture<RecordMetadata> ack) {}
+
   private final MillraceClient client;
   private final DeadLetters letters;
   private final DeadLetters.Marker marker;
@@ -103,6 +113,8 @@ public final class Redrive {
   /** For each original topic, the first offset in each partition since the topic last grew. */
   private final Map<String, List<Long>> grownAt = new HashMap<>();
 
+  private final Queue<Send> inFlight = new ArrayDeque<>();
+  private long inFlightBytes;
   private long sent;
   private long skipped;
   private String firstSkipped = "";
@@ -132,20 +144,16 @@ public final class Redrive {
             .maxBlock(Duration.ZERO)
             .compression(Compression.GZIP);
     marker.claim();
-    try (marker;
-        Producer<byte[], byte[]> producer = client.producer(config.build())) {
-      letters.forEachOpen(
-          selection,
-          letter -> {
-            marker.checkCanMark(letter);
-            stopped =
-                !awaitOutcomes(this::hasRoom, listener)
-                    || !listener.beforeSend(sent, copies.processed());
-            if (!stopped) {
-              redrive(producer, letter, listener);
-            }
-            return !stopped;
-          });
+    try (marker) {
+      try (Producer<byte[], byte[]> producer = client.producer(config.build())) {
+        letters.forEachOpen(selection, new Sender(producer, listener));
+        awaitAcks(listener);
+      } finally {
+        // After an error, the next run must not repeat the sends that have succeeded.
+        inFlight.stream()
+            .filter(send -> send.ack.isDone() && !send.ack.isCompletedExceptionally())
+            .forEach(send -> marker.add(send.letter));
+      }
       if (!stopped) {
         awaitOutcomes(() -> copies.unfinished() == 0, listener);
       }
@@ -153,9 +161,49 @@ public final class Redrive {
     return new Result(sent, copies.processed(), copies.failed(), skipped, stopped, problem());
   }
 
+  private final class Sender implements DeadLetters.Visitor {
+    private final Producer<byte[], byte[]> producer;
+    private final Listener listener;
+
+    Sender(Producer<byte[], byte[]> producer, Listener listener) {
+      this.producer = producer;
+      this.listener = listener;
+    }
+
+    @Override
+    public boolean visit(ConsumerRecord<byte[], byte[]> letter) throws InterruptedException {
+      if (!hasRoom() || !canJoinThoseInFlight(letter)) {
+        flush();
+      }
+      marker.checkCanMark(letter);
+      stopped =
+          !awaitOutcomes(Redrive.this::hasRoom, listener)
+              || !listener.beforeSend(sent, copies.processed());
+      if (!stopped) {
+        // After a long pause, this finds out that another command has taken over.
+        storeMarksIfDue(listener);
+        send(producer, letter, listener);
+      }
+      return !stopped;
+    }
+
+    @Override
+    public void flush() throws InterruptedException {
+      awaitAcks(listener);
+    }
+  }
+
+  private boolean canJoinThoseInFlight(ConsumerRecord<byte[], byte[]> letter) {
+    byte[] key = letter.key();
+    return sent % MARK_EVERY + inFlight.size() < MARK_EVERY
+        && inFlightBytes < MAX_IN_FLIGHT_BYTES
+        && (key == null || inFlight.stream().noneMatch(s -> Arrays.equals(key, s.letter.key())));
+  }
+
   private boolean hasRoom() {
     long processed = copies.processed();
-    return !waits || sent - processed < Math.min(FIRST_RECORDS + processed, MAX_UNPROCESSED);
+    long unprocessed = sent + inFlight.size() - processed;
+    return !waits || unprocessed < Math.min(FIRST_RECORDS + processed, MAX_UNPROCESSED);
   }
 
   /** Returns false if the condition cannot be met, or no record has finished within the timeout. */
@@ -169,7 +217,7 @@ public final class Redrive {
         return false;
       }
       Thread.sleep(pause);
-      storeMarksIfDue();
+      storeMarksIfDue(listener);
       if (copies.update()) {
         patience = Deadline.after(timeout.toMillis());
       }
@@ -209,57 +257,75 @@ public final class Redrive {
     return problems.isEmpty() ? null : String.join("; ", problems);
   }
 
-  private void redrive(
-      Producer<byte[], byte[]> producer, ConsumerRecord<byte[], byte[]> letter, Listener listener)
-      throws InterruptedException {
-    storeMarksIfDue(); // After a long pause, this finds out that another command has taken over.
-    String problem = send(producer, letter);
-    if (problem != null) {
-      String text =
-          "%s/%s/%s: %s".formatted(letter.topic(), letter.partition(), letter.offset(), problem);
-      firstSkipped = skipped++ == 0 ? text : firstSkipped;
-      listener.skipped(text);
-      return;
-    }
-    marker.add(letter);
-    if (++sent % MARK_EVERY == 0) {
-      marker.store();
-    }
-  }
-
-  private void storeMarksIfDue() throws InterruptedException {
+  private void storeMarksIfDue(Listener listener) throws InterruptedException {
     if (markDue.remainingMillis() == 0) {
+      awaitAcks(listener);
       marker.store();
       markDue = Deadline.after(MARK_MILLIS);
     }
   }
 
-  /**
-   * Sends one dead letter back. Returns null on success, or else what is wrong with this record. A
-   * failure that the next record would have too is thrown.
-   */
-  private @Nullable String send(
-      Producer<byte[], byte[]> producer, ConsumerRecord<byte[], byte[]> letter)
+  private void send(
+      Producer<byte[], byte[]> producer, ConsumerRecord<byte[], byte[]> letter, Listener listener)
       throws InterruptedException {
     if (isForged(letter)) {
-      return "its headers name another topic or group, so it may be forged";
+      awaitAcks(listener);
+      skip(letter, "its headers name another topic or group, so it may be forged", listener);
+      return;
     }
     String topic = target(letter);
     if (!grownAt.containsKey(topic)) {
       grownAt.put(topic, lookUp(topic));
     }
-    try {
-      var stored = Calls.await(producer.send(inOriginalPartition(copy(letter), letter)), timeout);
-      if (waits) {
-        String name = letters.topic();
-        int end = name.length() - DeadLetterNames.SUFFIX.length();
-        String group = name.substring(topic.length() < end ? topic.length() + 1 : 0, end);
-        copies.add(group, new TopicPartition(topic, stored.partition()), stored.offset());
+    ProducerRecord<byte[], byte[]> copy = inOriginalPartition(copy(letter), letter);
+    inFlight.add(new Send(letter, producer.send(copy)));
+    inFlightBytes += length(copy.key()) + length(copy.value());
+    copy.headers()
+        .forEach(header -> inFlightBytes += header.key().length() + length(header.value()));
+  }
+
+  private static int length(byte @Nullable [] bytes) {
+    return bytes == null ? 0 : bytes.length;
+  }
+
+  /**
+   * Marks the dead letters in flight as their acks arrive. Skips a record that is too large, and
+   * throws a failure that the next record would have too.
+   */
+  private void awaitAcks(Listener listener) throws InterruptedException {
+    for (Send send = inFlight.peek(); send != null; send = inFlight.peek()) {
+      try {
+        RecordMetadata stored = Calls.await(send.ack, timeout);
+        inFlight.remove();
+        acknowledged(send.letter, stored);
+      } catch (RecordTooLargeException e) {
+        inFlight.remove();
+        skip(send.letter, e.getMessage(), listener);
       }
-      return null;
-    } catch (RecordTooLargeException e) {
-      return e.getMessage();
     }
+    inFlightBytes = 0;
+  }
+
+  private void acknowledged(ConsumerRecord<byte[], byte[]> letter, RecordMetadata stored)
+      throws InterruptedException {
+    marker.add(letter);
+    if (waits) {
+      String name = letters.topic();
+      String topic = target(letter);
+      int end = name.length() - DeadLetterNames.SUFFIX.length();
+      String group = name.substring(topic.length() < end ? topic.length() + 1 : 0, end);
+      copies.add(group, new TopicPartition(topic, stored.partition()), stored.offset());
+    }
+    if (++sent % MARK_EVERY == 0) {
+      marker.store();
+    }
+  }
+
+  private void skip(ConsumerRecord<byte[], byte[]> letter, String problem, Listener listener) {
+    String text =
+        "%s/%s/%s: %s".formatted(letter.topic(), letter.partition(), letter.offset(), problem);
+    firstSkipped = skipped++ == 0 ? text : firstSkipped;
+    listener.skipped(text);
   }
 
   /** Checks that a topic may get copies, and returns its entry for {@link #grownAt}. */

@@ -2,6 +2,7 @@ package io.millrace.tools;
 
 import static java.nio.charset.StandardCharsets.UTF_8;
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
 
 import com.google.gson.JsonElement;
@@ -339,6 +340,54 @@ class DlqIT {
     assertThat(cluster.fail("dlq", "redrive", "tiny.g.dlq", "--no-wait"))
         .contains("tiny.g.dlq/0/0", "exceeds the topic's limit", "1 dead letter could not");
     assertThat(cluster.succeed("consume", "tiny", "--format", "%o").out()).isEqualTo("0\n1\n");
+  }
+
+  /** The keys repeat, the letters fill batches up to the limit, and one key is closed already. */
+  @Test
+  void redriveOfManyLettersSendsEachOnceInTheOrderOfItsKey() {
+    cluster.succeed("topic", "create", "bulk", "--partitions=1", "--max-record-bytes=2048");
+    cluster.succeed("topic", "create", "bulk.g.dlq", "--partitions=1");
+    var random = new Random(1);
+    var expected = new StringBuilder();
+    try (Producer<byte[], byte[]> producer = client.producer()) {
+      for (int i = 0; i < 700; i++) {
+        byte[] noise = new byte[random.nextInt(900)];
+        random.nextBytes(noise);
+        String key = "k" + random.nextInt(150);
+        producer.send(ProducerRecord.of("bulk.g.dlq", key.getBytes(UTF_8), noise));
+        expected.append(key.equals("k7") ? "" : key + "\n");
+      }
+    }
+    cluster.succeed("dlq", "purge", "bulk.g.dlq", "--key", "k7");
+
+    JsonObject result = json("dlq", "redrive", "bulk.g.dlq", "--no-wait", "--output=json");
+
+    assertThat(result.get("open").getAsInt()).isZero();
+    assertThat(cluster.succeed("consume", "bulk", "--format", "%k").out())
+        .isEqualTo(expected.toString());
+  }
+
+  @Test
+  void redriveThatFailsHalfwayDoesNotSendTheFirstLettersAgain() throws InterruptedException {
+    send("halfway", 9, 9);
+    kill("halfway", 9);
+    var letters = new DeadLetters(client, "halfway.g.dlq", LONG);
+    int[] calls = {0};
+    Redrive.Listener failing =
+        (sent, processed) -> {
+          if (++calls[0] > 4) {
+            throw new IllegalStateException("halfway");
+          }
+          return true;
+        };
+
+    assertThatThrownBy(
+            () ->
+                new Redrive(client, letters, false, LONG)
+                    .run(new DeadLetters.Selection(null, 9), failing))
+        .hasMessage("halfway");
+
+    assertThat(new DeadLetters(client, "halfway.g.dlq", LONG).open()).isEqualTo(5);
   }
 
   @Test
