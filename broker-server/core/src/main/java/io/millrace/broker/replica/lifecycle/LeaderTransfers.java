@@ -195,13 +195,11 @@ public final class LeaderTransfers implements AutoCloseable {
     LOG.info("Transferred leadership of {} of {} partitions", led.size() - kept, led.size());
   }
 
-  /**
-   * Starts a transfer for every led partition that has a successor, and returns those partitions.
-   */
   private static boolean mayYetSucceed(CompletableFuture<Status> transfer) {
     return !transfer.isCompletedExceptionally() && transfer.getNow(Status.OK).isOk();
   }
 
+  /** Starts a transfer for every led partition that has a successor, and returns the transfers. */
   private Map<Partition, CompletableFuture<Status>> beginTransfers(
       LeadershipPolicy policy, Relief reason) {
     Map<Partition, CompletableFuture<Status>> led = new LinkedHashMap<>();
