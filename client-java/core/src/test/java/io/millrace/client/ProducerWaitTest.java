@@ -22,6 +22,7 @@ import io.millrace.client.producer.ProducerRecord;
 import io.millrace.client.producer.RecordMetadata;
 import io.millrace.common.ErrorCode;
 import io.millrace.common.Outcome;
+import io.millrace.protocol.frame.ApiKind;
 import java.time.Duration;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
@@ -168,6 +169,25 @@ class ProducerWaitTest extends ProducerFixture {
     for (int i = 0; i < 600; i++) {
       assertThat(producer.send(to("t", 0, "v"))).isNotCompletedExceptionally();
     }
+  }
+
+  /** An overloaded broker fills the buffer too, and more small batches would slow it further. */
+  @Test
+  void waitingSendDoesNotPipelinePartialBatches() {
+    connect(smallBuffer().batchBytes(BUFFER_BYTES).maxBlock(Duration.ofMillis(300)));
+    onProduce(n -> new Fault.Hold(release));
+    int connecting = cluster.seen(ApiKind.PRODUCE).size();
+    producer.send(to("t", 0, "held"));
+    await().until(() -> cluster.seen(ApiKind.PRODUCE).size() == connecting + 1);
+    int accepted = fill("t");
+
+    assertThat(failure(producer.send(to("t", 0, KILOBYTE))))
+        .isInstanceOf(BufferFullException.class);
+    assertThat(cluster.seen(ApiKind.PRODUCE)).hasSize(connecting + 1);
+
+    int before = cluster.values("t", 0).size();
+    release.complete(null);
+    await().until(() -> cluster.values("t", 0).size() >= before + accepted);
   }
 
   @Test

@@ -59,6 +59,7 @@ final class BatchScheduler {
   private final List<PartitionQueue> active = new ArrayList<>();
   private final Map<Integer, Long> throttledUntil = new HashMap<>();
   private long nextExpiryNanos;
+  private long lingerEndedNanos = -1;
 
   private boolean needsMetadata;
 
@@ -112,6 +113,15 @@ final class BatchScheduler {
 
   void removeIdle() {
     active.removeIf(queue -> queue.state.idle() && queue.unregisterIfIdle());
+  }
+
+  /**
+   * Ends the linger of the batches created up to this time, because the buffer is full. Unlike in a
+   * flush, they still wait for their broker's window. An overloaded broker also fills the buffer,
+   * and a small batch from every partition would slow it further.
+   */
+  void endLinger(long nanos) {
+    lingerEndedNanos = Math.max(lingerEndedNanos, nanos);
   }
 
   void throttle(int broker, int millis) {
@@ -195,7 +205,8 @@ final class BatchScheduler {
       return Ticks.NEVER;
     }
     boolean busy = requests.awaitsResponse(leader(queue));
-    return created + Math.max(config.linger().toNanos(), busy ? MAX_BUSY_WAIT_NANOS : 0);
+    long lingerNanos = created <= lingerEndedNanos ? 0 : config.linger().toNanos();
+    return created + Math.max(lingerNanos, busy ? MAX_BUSY_WAIT_NANOS : 0);
   }
 
   private void expire(long now) {

@@ -147,7 +147,7 @@ public final class ProducerImpl<K, V> implements Producer<K, V> {
   private void awaitRelease(long seen, Deadline deadline) {
     try {
       if (!budget.awaitRelease(seen, Math.min(END_LINGER_MILLIS, deadline.remainingMillis()))) {
-        startFlush();
+        sender.endLinger();
         budget.awaitRelease(seen, deadline.remainingMillis());
       }
     } catch (InterruptedException e) {

@@ -141,6 +141,12 @@ final class Sender implements Runnable {
     }
   }
 
+  /** See {@link BatchScheduler#endLinger}. */
+  void endLinger() {
+    long now = Ticks.now();
+    post(() -> scheduler.endLinger(now));
+  }
+
   CountDownLatch flush() {
     CountDownLatch completed = new CountDownLatch(1);
     long now = Ticks.now();
