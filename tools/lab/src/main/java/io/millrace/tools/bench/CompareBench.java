@@ -199,7 +199,7 @@ final class CompareBench extends ClientCommand {
   }
 
   private Comparison measure(Scenario scenario, Contender millrace, Contender kafka)
-      throws InterruptedException {
+      throws IOException, InterruptedException {
     Progress progress = progress();
     List<Map<Metric, Double>> ours = new ArrayList<>();
     List<Map<Metric, Double>> theirs = new ArrayList<>();
@@ -207,15 +207,27 @@ final class CompareBench extends ClientCommand {
       progress.show("pair %d of %d", pair, pairs);
       // The order alternates, so that a trend such as JIT compilation favors neither side.
       if (pair % 2 == 1) {
-        ours.add(millrace.run(durationOf(scenario)));
-        theirs.add(kafka.run(durationOf(scenario)));
+        ours.add(measuredRun(millrace, scenario));
+        theirs.add(measuredRun(kafka, scenario));
       } else {
-        theirs.add(kafka.run(durationOf(scenario)));
-        ours.add(millrace.run(durationOf(scenario)));
+        theirs.add(measuredRun(kafka, scenario));
+        ours.add(measuredRun(millrace, scenario));
       }
     }
     progress.clear();
     return new Comparison(scenario, new Comparison.Runs(ours), new Comparison.Runs(theirs));
+  }
+
+  /**
+   * Writes the dirty pages of local brokers to disk, and then runs. A system that does not fsync
+   * leaves gigabytes of them, which the kernel would write during the other system's run.
+   */
+  private Map<Metric, Double> measuredRun(Contender contender, Scenario scenario)
+      throws IOException, InterruptedException {
+    if (!kafkaPids.isEmpty() && new ProcessBuilder("sync").inheritIO().start().waitFor() != 0) {
+      throw new CommandException("sync failed, so the previous run would disturb the next one");
+    }
+    return contender.run(durationOf(scenario));
   }
 
   private Duration durationOf(Scenario scenario) {
