@@ -83,6 +83,7 @@ final class ApiLayer {
             partitions.local,
             context.diskSpace,
             raft.network.uplink(),
+            raft.network.lag(),
             raft.peers::notUp,
             partitions.raftGroups::progress,
             context.reachedLimits,

@@ -288,7 +288,11 @@ public final class ClusterHealth {
 
   /** Returns those problems of a group that need no baseline. */
   public List<String> faults(RaftGroupView group) {
-    return group.faults(statuses.keySet());
+    var faults = new ArrayList<>(group.faults(statuses.keySet()));
+    Optional.ofNullable(group.leaderId())
+        .filter(leader -> linkProblem(requireNonNull(statuses.get(leader))).isPresent())
+        .ifPresent(leader -> faults.add("broker " + leader + " leads, but is slow to acknowledge"));
+    return faults;
   }
 
   /**
@@ -368,6 +372,13 @@ public final class ClusterHealth {
   private static Optional<String> speedProblem(BrokerStatusResponse status) {
     if (status.getDisk().getSlow()) {
       return Optional.of("disk slow: writes take more than 250 ms; check its load and health");
+    }
+    return linkProblem(status);
+  }
+
+  private static Optional<String> linkProblem(BrokerStatusResponse status) {
+    if (status.getLagsBehindSeveral()) {
+      return Optional.of("lags behind several leaders; if that lasts, check its incoming link");
     }
     return status.getUplinkSaturated()
         ? Optional.of("outgoing link saturated: it cannot replicate its share; use a faster link")

@@ -59,6 +59,7 @@ public record AdminApis(
         .addAllUnreachablePeers(status.downPeers().get())
         .setDisk(status.disk())
         .setUplinkSaturated(status.uplink().hasStandingQueues())
+        .setLagsBehindSeveral(status.lag().lagsBehindSeveral())
         .addAllNotices(status.notices(self.id()))
         .addAllReachedLimits(status.reachedLimits())
         .addAllExpiringCertificates(status.expiringCertificates())

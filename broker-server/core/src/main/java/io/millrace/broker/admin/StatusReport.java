@@ -1,5 +1,6 @@
 package io.millrace.broker.admin;
 
+import io.millrace.broker.peer.LagMonitor;
 import io.micrometer.core.instrument.Meter;
 import io.micrometer.core.instrument.MeterRegistry;
 import io.millrace.broker.api.PartitionMessages;
@@ -56,6 +57,7 @@ public record StatusReport(
     LocalPartitions partitions,
     DiskSpace diskSpace,
     UplinkMonitor uplink,
+    LagMonitor lag,
     Supplier<List<Integer>> downPeers,
     UnaryOperator<String> changes,
     List<Supplier<Stream<ReachedLimit>>> limits,

@@ -1,5 +1,6 @@
 package io.millrace.broker.cluster;
 
+import static io.millrace.protocol.message.PeerPingRequest.Symptom.LAG_BEHIND_SEVERAL;
 import static io.millrace.protocol.message.PeerPingRequest.Symptom.HUNG_DISK;
 import static io.millrace.protocol.message.PeerPingRequest.Symptom.LAG;
 import static io.millrace.protocol.message.PeerPingRequest.Symptom.LOADING;
@@ -21,8 +22,9 @@ import java.util.Set;
  * a broker that                            hands over            gets leaders from the balancer
  * has a hung disk                          everything*           no
  * has a saturated uplink                   its busy partitions*  no*
+ * lags behind several leaders              everything*           no*
  * reaches fewer brokers than a peer does   the metadata          yes
- * has a slow disk, or lags as a follower   nothing               no*
+ * has a slow disk, or lags behind a leader nothing               no*
  * is loading, or has been up under 10 s    nothing               no
  *
  * * only if that is true of a minority of the brokers
@@ -46,6 +48,10 @@ import java.util.Set;
  * minority. In the worst case, one of three brokers has recovered but is still remembered when a
  * second one becomes slow. The second then keeps its share of the leaders until that memory ends.
  *
+ * <p>A broker that lags behind several leaders keeps its own if their uplinks are saturated, since
+ * they are then the cause. In the worst case it lags only because it is catching up, and hands over
+ * leaders that it would have served well. The balancer returns them once the lag has ended.
+ *
  * @param self this broker
  * @param clusterSize the number of brokers, whether up or down
  * @param brokers the brokers that are up, including this one
@@ -66,6 +72,8 @@ public record LeadershipPolicy(
      */
     EVERYTHING(500, "The disk is hung"),
     BUSY_PARTITIONS(2000, "This broker's outgoing link is saturated"),
+    /** All leaderships, because every request waits behind the replication that fills the link. */
+    WHILE_LAGGING(2000, "This broker lags behind several leaders"),
     /** Only the metadata group, so that the broker behind a failed link sees its changes. */
     METADATA(4000, "A peer reaches more brokers");
 
@@ -81,12 +89,19 @@ public record LeadershipPolicy(
       this.cause = cause;
       this.confirmMillis = confirmMillis;
     }
+
+    /** Returns whether the broker is only slow, so that the balancer must return its leaders. */
+    public boolean needsBalancer() {
+      return this == BUSY_PARTITIONS || this == WHILE_LAGGING;
+    }
   }
 
   public boolean needs(Relief relief) {
     return switch (relief) {
       case EVERYTHING -> standsOut(self, HUNG_DISK);
       case BUSY_PARTITIONS -> has(self, STANDING_QUEUES) && isMinority(SATURATED_UPLINK, HUNG_DISK);
+      case WHILE_LAGGING ->
+          has(self, LAG_BEHIND_SEVERAL) && isMinority(LAG, SATURATED_UPLINK, HUNG_DISK);
       case METADATA -> !betterConnected.isEmpty();
     };
   }

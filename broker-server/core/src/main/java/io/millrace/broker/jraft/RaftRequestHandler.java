@@ -52,7 +52,7 @@ record RaftRequestHandler(
     void requireFsyncUpTo(long index);
 
     /** Called for each AppendEntries request, before the node handles it. */
-    void commitIndexReceived(long commitIndex);
+    void commitIndexReceived(int leader, long commitIndex);
 
     /** The log now reaches the commit index of a request. */
     void caughtUp();
@@ -65,7 +65,7 @@ record RaftRequestHandler(
   public void handle(int sender, Message request, Consumer<Message> responder) {
     if (request instanceof AppendEntriesRequest append) {
       if (accepts(sender, append.getServerId(), append.getPeerId(), responder)) {
-        observer.commitIndexReceived(append.getCommittedIndex());
+        observer.commitIndexReceived(sender, append.getCommittedIndex());
         append(append, reportingSuccess(append, responder));
       }
     } else if (request instanceof RequestVoteRequest vote) {

@@ -71,8 +71,8 @@ final class ReplicaView
   }
 
   @Override
-  public void commitIndexReceived(long commitIndex) {
-    lag.observe(log.lastIndex(), commitIndex);
+  public void commitIndexReceived(int leader, long commitIndex) {
+    lag.observe(leader, log.lastIndex(), commitIndex);
   }
 
   @Override

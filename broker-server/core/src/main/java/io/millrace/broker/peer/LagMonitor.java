@@ -1,5 +1,8 @@
 package io.millrace.broker.peer;
 
+import java.util.Map;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.stream.Stream;
 import java.util.function.LongSupplier;
 
 /** Tells whether this broker keeps up as a follower. Thread-safe. */
@@ -14,14 +17,32 @@ public final class LagMonitor {
   private static final long RECOVERY_MILLIS = 10_000;
 
   private final LongSupplier nowMillis;
-  private volatile long lagsUntilMillis = Long.MIN_VALUE;
+
+  /** Until when this broker counts as lagging behind each leader. The key of a repair is 0. */
+  private final Map<Integer, Long> lagsUntilMillis = new ConcurrentHashMap<>();
 
   LagMonitor(LongSupplier nowMillis) {
     this.nowMillis = nowMillis;
   }
 
   boolean lags() {
-    return nowMillis.getAsLong() < lagsUntilMillis;
+    return leadersAhead().findAny().isPresent();
+  }
+
+  /**
+   * Returns whether this broker lags behind the leaders on several brokers. Lag behind one may be
+   * that broker's fault. Lag behind several is this broker's: most often, its incoming link is too
+   * slow, and then the records of its own producers wait on that link too.
+   */
+  public boolean lagsBehindSeveral() {
+    return leadersAhead().filter(leader -> leader != 0).count() > 1;
+  }
+
+  private Stream<Integer> leadersAhead() {
+    long now = nowMillis.getAsLong();
+    return lagsUntilMillis.entrySet().stream()
+        .filter(until -> now < until.getValue())
+        .map(Map.Entry::getKey);
   }
 
   /** Starts measuring the lag of a local replica. */
@@ -37,13 +58,13 @@ public final class LagMonitor {
    */
   public Runnable newRepair() {
     long startMillis = nowMillis.getAsLong();
-    return () -> behindSince(startMillis);
+    return () -> behindSince(0, startMillis);
   }
 
-  private void behindSince(long sinceMillis) {
+  private void behindSince(int leader, long sinceMillis) {
     long now = nowMillis.getAsLong();
     if (now - sinceMillis > MAX_LAG_MILLIS) {
-      lagsUntilMillis = now + RECOVERY_MILLIS;
+      lagsUntilMillis.put(leader, now + RECOVERY_MILLIS);
     }
   }
 
@@ -57,12 +78,12 @@ public final class LagMonitor {
     private long goalSetMillis;
 
     /** Records where the replica's log ends, and which index the leader has reached. */
-    public void observe(long lastIndex, long leaderIndex) {
+    public void observe(int leader, long lastIndex, long leaderIndex) {
       if (lastIndex >= goalIndex) {
         goalIndex = leaderIndex;
         goalSetMillis = nowMillis.getAsLong();
       } else {
-        behindSince(goalSetMillis);
+        behindSince(leader, goalSetMillis);
       }
     }
   }

@@ -167,6 +167,7 @@ public final class PeerNetwork implements AutoCloseable {
     this.links = new PeerLinks(identity.brokerId(), this::isUp);
     this.lag = new LagMonitor(nowMillis);
     symptoms.reportWhile(Symptom.LAG, lag::lags);
+    symptoms.reportWhile(Symptom.LAG_BEHIND_SEVERAL, lag::lagsBehindSeveral);
     symptoms.reportWhile(Symptom.STANDING_QUEUES, context.uplink()::hasStandingQueues);
     symptoms.reportWhile(Symptom.SATURATED_UPLINK, context.uplink()::isSaturated);
   }

@@ -16,7 +16,7 @@ class LagMonitorTest {
     int lagged = 0;
     for (int heartbeat = 0; heartbeat < 100; heartbeat++) {
       now += 500;
-      replica.observe(now - millis, now);
+      replica.observe(2, now - millis, now);
       lagged += lagging.lags() ? 1 : 0;
     }
     return lagged;

@@ -1,5 +1,6 @@
 package io.millrace.broker.cluster.controller;
 
+import java.util.UUID;
 import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.millrace.broker.cluster.LeaderDirectory;
 import io.millrace.broker.cluster.LeadershipPolicy;
@@ -27,6 +28,8 @@ import org.slf4j.LoggerFactory;
  *
  * <p>A transfer ends when a new leader is announced or a timeout expires. After any other leader
  * change the balancer pauses, so that it does not interfere with an election or a rolling restart.
+ * The first leaders of a new topic only exclude that topic for as long. Otherwise an application
+ * that creates a topic every few seconds would stop all balancing.
  *
  * <p>Thread-safe. Decisions are made on the scheduler thread.
  */
@@ -52,6 +55,10 @@ public final class LeaderBalancer implements LeaderDirectory.Listener, AutoClose
 
   @GuardedBy("this")
   private final Map<RaftGroupId, Long> pausedUntil = new HashMap<>();
+
+  /** The topics whose partitions are still getting their first leaders. */
+  @GuardedBy("this")
+  private final Map<UUID, Long> newUntil = new HashMap<>();
 
   @GuardedBy("this")
   private LeaderBalancePlanner.@Nullable Move moving;
@@ -100,21 +107,18 @@ public final class LeaderBalancer implements LeaderDirectory.Listener, AutoClose
   }
 
   @Override
-  public void leadersChanged() {
-    synchronized (this) {
-      if (moving != null && currentLeader(moving) != moving.from()) {
-        // 0 means that the new leader has not been announced yet.
-        if (currentLeader(moving) != 0) {
-          moving = null;
-        }
-      } else {
-        lastChange = scheduler.nowMillis();
-      }
-    }
-  }
+  public void leadersChanged() {}
 
-  private int currentLeader(LeaderBalancePlanner.Move move) {
-    return leaders.leader(move.key().topicId(), move.key().partition()).broker();
+  @Override
+  public synchronized void elected(RaftGroupId key, LeaderDirectory.Leader leader, boolean first) {
+    long now = scheduler.nowMillis();
+    if (moving != null && moving.key().equals(key) && leader.broker() != moving.from()) {
+      moving = null;
+    } else if (first) {
+      newUntil.put(key.topicId(), now + CHANGE_PAUSE_MILLIS);
+    } else {
+      lastChange = now;
+    }
   }
 
   private void tick() {
@@ -141,6 +145,7 @@ public final class LeaderBalancer implements LeaderDirectory.Listener, AutoClose
 
   @GuardedBy("this")
   private LeaderBalancePlanner.@Nullable Move nextMove(long now) {
+    newUntil.values().removeIf(until -> until <= now);
     if (!active.getAsBoolean()) {
       wasActive = false;
       moving = null;
@@ -166,6 +171,9 @@ public final class LeaderBalancer implements LeaderDirectory.Listener, AutoClose
     List<LeaderBalancePlanner.Candidate> candidates = new ArrayList<>();
     LeadershipPolicy brokers = policy.get();
     for (TopicEntry topic : metadataGroup.state().topics()) {
+      if (newUntil.containsKey(topic.id())) {
+        continue;
+      }
       for (int p = 0; p < topic.partitions().size(); p++) {
         PartitionEntry partition = topic.partitions().get(p);
         RaftGroupId key = new RaftGroupId(topic.id(), p);

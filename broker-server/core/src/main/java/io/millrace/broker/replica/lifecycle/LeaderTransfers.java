@@ -86,7 +86,7 @@ public final class LeaderTransfers implements AutoCloseable {
     long now = Platform.current().nanoTime();
     boolean paused = now - pausedUntilNanos < 0;
     for (Relief relief : Relief.values()) {
-      if (!policy.needs(relief) || (relief == Relief.BUSY_PARTITIONS && !balancing)) {
+      if (!policy.needs(relief) || (relief.needsBalancer() && !balancing)) {
         neededMillis.remove(relief);
       } else if (isConfirmed(relief) && !paused && handOver(policy, relief)) {
         pausedUntilNanos = now + TimeUnit.MILLISECONDS.toNanos(REPEAT_MILLIS);
