@@ -13,8 +13,7 @@ import java.util.TreeMap;
 import java.util.function.Predicate;
 
 /**
- * A small file that says that a journal is in use, and during which boot of the machine it was
- * created. Without it, a deleted journal would look like one that never existed.
+ * A small file that says that a journal is in use, and in which {@linkplain Disk#pageCacheId page cache}. Without it, a deleted journal would look like one that never existed.
  *
  * <p>It also lists each replica before that has its first copy in the journal. A corrupt journal
  * cannot tell whose copies it has lost, but they were not those of an unlisted replica. The list is
@@ -29,17 +28,28 @@ public final class JournalMarker {
   private static final int FILTER_BITS = 1 << 16;
 
   private final Disk disk;
+  private final Path dataDir;
   private final ChecksummedProperties file;
   private final BitSet listed = new BitSet();
 
   public JournalMarker(Disk disk, Path dataDir) {
     this.disk = disk;
+    this.dataDir = dataDir;
     this.file = new ChecksummedProperties(disk, DataLayout.journalMarker(dataDir));
   }
 
   /** Returns whether a journal was in use before a reboot, so that segments may lack its writes. */
   public boolean isFromEarlierBoot() throws IOException {
-    return exists() && !disk.bootId().equals(file.load().values().get(BOOT));
+    return exists() && !storedCacheId().startsWith(disk.bootId());
+  }
+
+  /** Returns whether the segments are known to have all writes that the journal has copies of. */
+  boolean hasPageCacheSurvived() throws IOException {
+    return !exists() || storedCacheId().equals(disk.pageCacheId(dataDir));
+  }
+
+  private String storedCacheId() throws IOException {
+    return file.load().values().getOrDefault(BOOT, "");
   }
 
   boolean exists() throws IOException {
@@ -76,7 +86,7 @@ public final class JournalMarker {
 
   private void write() throws IOException {
     String replicas = Base64.getEncoder().encodeToString(listed.toByteArray());
-    file.write(new TreeMap<>(Map.of(BOOT, disk.bootId(), REPLICAS, replicas)));
+    file.write(new TreeMap<>(Map.of(BOOT, disk.pageCacheId(dataDir), REPLICAS, replicas)));
   }
 
   Path path() {

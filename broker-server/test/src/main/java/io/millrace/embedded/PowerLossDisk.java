@@ -82,6 +82,11 @@ final class PowerLossDisk extends ForwardingDisk {
   }
 
   @Override
+  public String pageCacheId(Path directory) {
+    return bootId();
+  }
+
+  @Override
   public void createDirectory(Path directory) throws IOException {
     requirePower();
     disk.createDirectory(directory);

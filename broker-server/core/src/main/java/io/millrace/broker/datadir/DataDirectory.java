@@ -226,12 +226,12 @@ public final class DataDirectory implements AutoCloseable {
     }
   }
 
-  /** Returns the machine's boot id during the last run, if known. */
-  public Optional<String> previousBootId() {
-    return Optional.of(lastRun.previousBootId()).filter(bootId -> !bootId.isEmpty());
+  /** Returns the {@link Disk#pageCacheId} of the last run, if known. */
+  public Optional<String> previousCacheId() {
+    return Optional.of(lastRun.previousCacheId()).filter(id -> !id.isEmpty());
   }
 
-  /** Returns whether the machine rebooted without a clean shutdown of the broker. */
+  /** Returns whether the broker crashed, and the page cache is not known to have survived. */
   public boolean unsyncedBytesMayBeLost() {
     return lastRun.unsyncedBytesMayBeLost();
   }

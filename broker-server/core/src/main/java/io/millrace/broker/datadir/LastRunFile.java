@@ -9,10 +9,10 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Records the machine's boot id and whether the broker shut down cleanly. Together they distinguish
- * a process crash, which the page cache survives, from power loss.
+ * Records the {@linkplain Disk#pageCacheId id of the page cache} and whether the broker shut down cleanly. Together they distinguish
+ * a process crash, which the page cache survives, from a power loss or a failed volume.
  *
- * <p>After an unclean shutdown the old boot id stays until {@link #recovered}, so that a crash
+ * <p>After an unclean shutdown the old id stays until {@link #recovered}, so that a crash
  * during recovery leads to the same conclusion again. A missing or corrupt file counts as power
  * loss.
  */
@@ -23,15 +23,15 @@ final class LastRunFile {
   private static final Logger LOG = LoggerFactory.getLogger(LastRunFile.class);
 
   private final ChecksummedProperties file;
-  private final String currentBootId;
-  private final String previousBootId;
+  private final String currentCacheId;
+  private final String previousCacheId;
   private final boolean wasClean;
   private boolean recovered;
 
   /** Reads the outcome of the last run and durably marks the current one as running. */
   LastRunFile(Disk disk, Path dataDir) throws IOException {
     file = new ChecksummedProperties(disk, dataDir.resolve(FILE_NAME));
-    currentBootId = disk.bootId();
+    currentCacheId = disk.pageCacheId(dataDir);
     boolean firstRun = !file.exists() && !disk.exists(DataLayout.topics(dataDir));
     ChecksummedProperties.Content content = file.load();
     if (content.status() instanceof Failure error && !firstRun) {
@@ -40,14 +40,14 @@ final class LastRunFile {
           dataDir.resolve(FILE_NAME),
           error.message());
     }
-    previousBootId = content.values().getOrDefault("boot", "");
+    previousCacheId = content.values().getOrDefault("boot", "");
     wasClean = firstRun || Boolean.parseBoolean(content.values().get("clean"));
-    write(wasClean ? currentBootId : previousBootId, false);
+    write(wasClean ? currentCacheId : previousCacheId, false);
   }
 
-  /** Returns an empty string if the boot id is unknown. */
-  String previousBootId() {
-    return previousBootId;
+  /** Returns an empty string if the id is unknown. */
+  String previousCacheId() {
+    return previousCacheId;
   }
 
   boolean wasClean() {
@@ -55,22 +55,22 @@ final class LastRunFile {
   }
 
   boolean unsyncedBytesMayBeLost() {
-    return !wasClean && !previousBootId.equals(currentBootId);
+    return !wasClean && !previousCacheId.equals(currentCacheId);
   }
 
   void recovered() throws IOException {
-    write(currentBootId, false);
+    write(currentCacheId, false);
     recovered = true;
   }
 
   /** Records a clean shutdown, unless recovery from an earlier crash is still incomplete. */
   void stopped() throws IOException {
     if (recovered || wasClean) {
-      write(currentBootId, true);
+      write(currentCacheId, true);
     }
   }
 
-  private void write(String bootId, boolean clean) throws IOException {
-    file.write(Map.of("boot", bootId, "clean", Boolean.toString(clean)));
+  private void write(String cacheId, boolean clean) throws IOException {
+    file.write(Map.of("boot", cacheId, "clean", Boolean.toString(clean)));
   }
 }

@@ -54,8 +54,15 @@ public interface Disk {
   /** Returns the size of the file system that contains a path. */
   long totalBytes(Path path) throws IOException;
 
-  /** Returns an id that changes with every reboot, that is, whenever the page cache is lost. */
+  /** Returns an id that changes with every reboot. */
   String bootId();
+
+  /**
+   * Returns an id that begins with the {@link #bootId}, and stays the same only while the unsynced
+   * bytes below a directory are known to survive. A reboot loses them, but so does a volume that
+   * fails and is mounted again.
+   */
+  String pageCacheId(Path directory) throws IOException;
 
   /**
    * Returns an id that is equal for the directories that share their free space, in any process.

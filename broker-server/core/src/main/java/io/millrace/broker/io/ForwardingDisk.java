@@ -69,6 +69,11 @@ public abstract class ForwardingDisk implements Disk {
   }
 
   @Override
+  public String pageCacheId(Path directory) throws IOException {
+    return disk.pageCacheId(directory);
+  }
+
+  @Override
   public String fileSystemId(Path directory) throws IOException {
     return disk.fileSystemId(directory);
   }

@@ -1,5 +1,7 @@
 package io.millrace.broker.io;
 
+import static java.util.Objects.requireNonNull;
+import org.jspecify.annotations.Nullable;
 import java.io.IOException;
 import java.io.UncheckedIOException;
 import java.nio.channels.FileChannel;
@@ -16,7 +18,11 @@ import java.util.stream.Stream;
 public class LocalDisk implements Disk {
 
   private static final Path LINUX_BOOT_ID = Path.of("/proc/sys/kernel/random/boot_id");
+  private static final Path LINUX_DEVICES = Path.of("/sys/dev/block");
   private static final int BOOT_ID_WAIT_SECONDS = 5;
+
+  /** Tells this process from all others since the boot. A pid would repeat in a container. */
+  private static final long PROCESS_ID = System.nanoTime();
 
   private final WriteBufferPool writeBuffers =
       new WriteBufferPool(WriteBufferPool.DEFAULT_COUNT, WriteBufferPool.DEFAULT_BYTES);
@@ -148,6 +154,35 @@ public class LocalDisk implements Disk {
   @Override
   public String bootId() {
     return bootId;
+  }
+
+  /**
+   * Identifies the mount by the directory that Linux keeps for each mounted ext4 or XFS file
+   * system, such as {@code /sys/fs/xfs/sda1}. Each mount creates it anew, with another inode
+   * number, and containers see the same one. Without that evidence, the id lasts only as long as
+   * this process, so that a crash counts as a power loss.
+   */
+  @Override
+  public String pageCacheId(Path directory) throws IOException {
+    Path mount = mountDirectoryOf(directory);
+    return mount != null && Files.isDirectory(mount)
+        ? bootId + "/" + Files.getAttribute(mount, "unix:ino")
+        : bootId + "/process-" + PROCESS_ID;
+  }
+
+  private static @Nullable Path mountDirectoryOf(Path directory) throws IOException {
+    if (!Files.isDirectory(LINUX_DEVICES)) {
+      return null;
+    }
+    // The layout of a device number is that of makedev(3).
+    long number = (Long) Files.getAttribute(directory, "unix:dev");
+    long major = (number >> 8) & 0xfff;
+    long minor = (number & 0xff) | ((number >> 12) & 0xfff00);
+    Path device = LINUX_DEVICES.resolve(major + ":" + minor);
+    return Files.exists(device)
+        ? Path.of("/sys/fs", Files.getFileStore(directory).type())
+            .resolve(requireNonNull(device.toRealPath().getFileName()))
+        : null;
   }
 
   @Override

@@ -15,8 +15,7 @@ import io.millrace.broker.raft.storage.HardStateStore;
  * The services shared by all replicas of a broker.
  *
  * @param catchUpRate the limit shared by all lagging followers of this broker's leaders
- * @param rebooted whether the machine has rebooted since the broker last ran, so that unsynced
- *     writes may be lost
+ * @param cacheLost whether the last run has crashed, and its unsynced bytes may be lost
  */
 public record RaftContext(
     BrokerExecutors executors,
@@ -30,4 +29,4 @@ public record RaftContext(
     DiskLane diskLane,
     SendBudgets sendBudgets,
     CatchUpRate catchUpRate,
-    boolean rebooted) {}
+    boolean cacheLost) {}

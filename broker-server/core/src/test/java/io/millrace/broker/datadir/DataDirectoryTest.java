@@ -116,7 +116,7 @@ class DataDirectoryTest {
       assertThat(opened.bootstrapVoters()).containsExactly(1, 2, 3);
       assertThat(opened.topics()).isEqualTo(dir.resolve("topics"));
       assertThat(opened.raft()).isEqualTo(dir.resolve("raft"));
-      assertThat(opened.previousBootId()).isEmpty();
+      assertThat(opened.previousCacheId()).isEmpty();
       assertThat(opened.unsyncedBytesMayBeLost()).isFalse();
     }
   }
@@ -374,7 +374,7 @@ class DataDirectoryTest {
     first.closeCleanly();
     disk.bootId = "boot-2";
     try (DataDirectory second = open()) {
-      assertThat(second.previousBootId()).contains("boot-1");
+      assertThat(second.previousCacheId()).contains("boot-1");
       assertThat(second.unsyncedBytesMayBeLost()).isFalse();
     }
   }
@@ -386,7 +386,7 @@ class DataDirectoryTest {
     first.markRecovered();
     first.close();
     try (DataDirectory second = open()) {
-      assertThat(second.previousBootId()).contains("boot-1");
+      assertThat(second.previousCacheId()).contains("boot-1");
       assertThat(second.unsyncedBytesMayBeLost()).isFalse();
     }
   }
@@ -407,7 +407,7 @@ class DataDirectoryTest {
     again.close();
     try (DataDirectory afterwards = open()) {
       assertThat(afterwards.unsyncedBytesMayBeLost()).isFalse();
-      assertThat(afterwards.previousBootId()).contains("boot-2");
+      assertThat(afterwards.previousCacheId()).contains("boot-2");
     }
   }
 
@@ -432,7 +432,7 @@ class DataDirectoryTest {
     open().closeCleanly();
     disk.bootId = "boot-3";
     try (DataDirectory third = open()) {
-      assertThat(third.previousBootId()).contains("boot-2");
+      assertThat(third.previousCacheId()).contains("boot-2");
       assertThat(third.unsyncedBytesMayBeLost()).isFalse();
     }
   }
@@ -447,7 +447,7 @@ class DataDirectoryTest {
     Files.delete(dir.resolve("last-run"));
     try (DataDirectory second = open()) {
       assertThat(second.unsyncedBytesMayBeLost()).isTrue();
-      assertThat(second.previousBootId()).isEmpty();
+      assertThat(second.previousCacheId()).isEmpty();
     }
   }
 
@@ -471,7 +471,7 @@ class DataDirectoryTest {
       disk.bootId = "boot-1"; // As if only the process had ended.
       DataDirectory second = open();
       assertThat(second.unsyncedBytesMayBeLost()).isTrue();
-      assertThat(second.previousBootId()).isEmpty();
+      assertThat(second.previousCacheId()).isEmpty();
       assertThat(Files.readString(lastRun)).contains("clean=false").contains("boot=\n");
       second.close();
       try (DataDirectory killedWhileRecovering = open()) {
@@ -496,7 +496,7 @@ class DataDirectoryTest {
     for (int bit = 0; bit < good.length * 8; bit++) {
       simulated.put(lastRun, flipped(good, bit));
       LastRunFile found = new LastRunFile(simulated, data);
-      assertThat(found.previousBootId())
+      assertThat(found.previousCacheId())
           .as("bit %d", bit)
           .isEqualTo(found.wasClean() ? simulated.bootId() : "");
       detected += found.unsyncedBytesMayBeLost() ? 1 : 0;
@@ -555,7 +555,7 @@ class DataDirectoryTest {
     }
 
     @Override
-    public String bootId() {
+    public String pageCacheId(Path directory) {
       return bootId;
     }
   }

@@ -94,7 +94,12 @@ final class SimulatedBroker {
 
   void start() {
     if (hasLostPower) {
-      host.reboot(run.random);
+      if (run.random.nextInt(4) == 0) {
+        run.tell(toString(), "has its volume mounted again, without a reboot");
+        host.disk().remount();
+      } else {
+        host.reboot(run.random);
+      }
       hasLostPower = false;
     }
     host.disk().restart();

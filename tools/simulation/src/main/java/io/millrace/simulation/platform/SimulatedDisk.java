@@ -149,6 +149,7 @@ public final class SimulatedDisk implements Disk {
   private boolean dead;
   private int generation;
   private int boots = 1;
+  private int remounts;
   private volatile Consumer<Path> beforeSync = path -> {};
   private volatile Runnable syncDelay = () -> {};
 
@@ -169,6 +170,7 @@ public final class SimulatedDisk implements Disk {
     copy.unsyncedDirectories.addAll(unsyncedDirectories);
     copy.directories.addAll(directories);
     copy.boots = boots;
+    copy.remounts = remounts;
     return copy;
   }
 
@@ -262,6 +264,17 @@ public final class SimulatedDisk implements Disk {
 
   /** The machine loses power and starts again. */
   public synchronized void powerLoss() {
+    loseUnsynced();
+    boots++;
+  }
+
+  /** Like {@link #powerLoss}, but only the volume has failed, so the boot id stays. */
+  public synchronized void remount() {
+    loseUnsynced();
+    remounts++;
+  }
+
+  private void loseUnsynced() {
     // Go in reverse, because a nested directory changed before its parent.
     for (int i = unsyncedDirectories.size() - 1; i >= 0; i--) {
       settle(unsyncedDirectories.get(i), random.nextBoolean());
@@ -272,7 +285,6 @@ public final class SimulatedDisk implements Disk {
     names.clear();
     names.putAll(durableNames);
     names.values().forEach(this::forget);
-    boots++;
     restart();
   }
 
@@ -605,6 +617,11 @@ public final class SimulatedDisk implements Disk {
   @Override
   public synchronized String bootId() {
     return "boot-" + boots;
+  }
+
+  @Override
+  public synchronized String pageCacheId(Path directory) {
+    return remounts == 0 ? bootId() : bootId() + "/" + remounts;
   }
 
   @Override

@@ -34,12 +34,12 @@ import org.slf4j.LoggerFactory;
  * <p>Raft assumes that a voter never forgets an entry it has acknowledged. If that may have
  * happened, the replica is durably marked unhealthy and must be repaired first.
  *
- * @param rebooted whether the machine has rebooted since the broker last ran
+ * @param cacheLost whether the last run has crashed, and its unsynced bytes may be lost
  * @param hasPeers whether the metadata shows other replicas, for one of which this one may have
  *     voted. After a restart it can be stale, so the log's own configuration counts too.
  */
 record ReplicaLoader(
-    Disk disk, HardStateStore hardState, ReplicaSpec spec, boolean rebooted, boolean hasPeers) {
+    Disk disk, HardStateStore hardState, ReplicaSpec spec, boolean cacheLost, boolean hasPeers) {
 
   private static final Logger LOG = LoggerFactory.getLogger(ReplicaLoader.class);
 
@@ -117,7 +117,7 @@ record ReplicaLoader(
       throws IOException, ReplicaNotStartedException {
     RecoveryHint hint =
         new RecoveryHint(
-            checkpoints.newestIndex(), state.recoveryPoint(), rebooted || state.syncFailed());
+            checkpoints.newestIndex(), state.recoveryPoint(), cacheLost || state.syncFailed());
     // The spec may come from an old metadata checkpoint, so it must not weaken the last policy.
     LogConfig config =
         spec.syncsBeforeAck(state)

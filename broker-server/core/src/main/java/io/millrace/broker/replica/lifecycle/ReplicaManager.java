@@ -116,7 +116,7 @@ public final class ReplicaManager implements AutoCloseable {
             hardState,
             diskSpace,
             RateThrottler.ofSystem(settings.resyncBytesPerSecond()),
-            context.rebooted(),
+            context.cacheLost(),
             locator);
     transitions = context.executors().newScheduler("replicas", TRANSITION_THREADS);
     syncs = context.executors().newBackgroundScheduler("log-sync", SYNC_THREADS);
@@ -379,10 +379,10 @@ public final class ReplicaManager implements AutoCloseable {
         slot.spec.initialVoters().size() > 1
             || repairContext.locator().brokersOf(slot.spec.name()).size() > 1;
     var loader =
-        new ReplicaLoader(context.disk(), hardState, slot.spec, context.rebooted(), hasPeers);
+        new ReplicaLoader(context.disk(), hardState, slot.spec, context.cacheLost(), hasPeers);
     var listener =
         new ReplicaLogListener(hardState, slot.spec, slot.factory()::segmentClosed, this::synced);
-    ReplicaFiles files = loader.load(listener, context.rebooted() && !slot.powerLossHandled);
+    ReplicaFiles files = loader.load(listener, context.cacheLost() && !slot.powerLossHandled);
     Consumer<String> onFailure =
         reason -> transition(slot, State.RUNNING, 0, () -> replicaFailed(slot, reason));
     try {

@@ -207,7 +207,7 @@ final class RangeRepair {
   private Outcome reopen() throws IOException {
     close();
     try {
-      target.open(target.context.rebooted());
+      target.open(target.context.cacheLost());
     } catch (CorruptLogException e) {
       String reason = "corrupt log: " + e.getMessage();
       if (e.firstIndex() == corruptIndex) {

@@ -9,12 +9,12 @@ import io.millrace.broker.raft.storage.HardStateStore;
  * The services shared by all repairs on a broker.
  *
  * @param throttler limits the combined I/O of all repairs
- * @param rebooted whether the machine has rebooted since the broker last ran
+ * @param cacheLost whether the last run has crashed, and its unsynced bytes may be lost
  */
 public record RepairContext(
     Disk disk,
     HardStateStore hardState,
     DiskSpace diskSpace,
     RateThrottler throttler,
-    boolean rebooted,
+    boolean cacheLost,
     ReplicaLocator locator) {}

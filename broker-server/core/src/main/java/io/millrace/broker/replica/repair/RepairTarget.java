@@ -124,8 +124,8 @@ final class RepairTarget {
    *
    * @throws CorruptLogException if entries up to the recovery point are unreadable
    */
-  void open(boolean rebooted) throws IOException {
-    open(new RecoveryHint(checkpoints().newestIndex(), state().recoveryPoint(), rebooted));
+  void open(boolean cacheLost) throws IOException {
+    open(new RecoveryHint(checkpoints().newestIndex(), state().recoveryPoint(), cacheLost));
   }
 
   private void open(RecoveryHint hint) throws IOException {
