@@ -18,13 +18,13 @@ final class FollowerFlows {
   private final FollowerFlow.Leader leader;
   private final Map<String, FollowerFlow> byMember = new ConcurrentHashMap<>();
 
-  FollowerFlows(JRaftNode node, Replica replica) {
-    this.node = node;
+  FollowerFlows(ReplicaView view) {
+    this.node = view.node;
     this.leader =
         new FollowerFlow.Leader(
-            replica.log()::lastIndex,
+            view.log::lastIndex,
             () -> node.impl.getNodeState() == State.STATE_TRANSFERRING,
-            replica.isReadOnFollowers());
+            view.parts.readOnFollowers());
   }
 
   /**

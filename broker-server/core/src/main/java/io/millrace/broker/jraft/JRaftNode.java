@@ -92,13 +92,13 @@ public final class JRaftNode implements RaftNode {
   }
 
   @Override
-  public void start(Replica replica, Listener listener, Checkpointer checkpointer)
+  public void start(Parts parts, Listener listener)
       throws IOException {
-    var storage = new SegmentLogStorage(files, listener::logWritten, replica::storageFailed);
+    var storage = new SegmentLogStorage(files, listener::logWritten, parts.failure()::storageFailed);
     var snapshots = new CheckpointSnapshotStorage(files.checkpoint());
-    prefixSnapshots = new PrefixSnapshots(impl, files, storage, snapshots, checkpointer);
-    var view = new ReplicaView(this, replica, listener);
-    ElectionPolicy policy = replica.electionPolicy();
+    prefixSnapshots = new PrefixSnapshots(impl, files, storage, snapshots, parts.checkpointer());
+    var view = new ReplicaView(this, files.log(), parts, listener);
+    ElectionPolicy policy = parts.electionPolicy();
 
     var options = new RaftNodeOptions(view);
     NodeOptionsFactory.apply(options, context.settings());
@@ -106,7 +106,7 @@ public final class JRaftNode implements RaftNode {
     options.setServiceFactory(new ReplicaStorages(storage, snapshots, hardState));
     options.setFsm(
         new StateMachineBridge(
-            listener, prefixSnapshots, replica::stepDownAndRestart, view::acknowledged));
+            listener, prefixSnapshots, parts.failure()::restart, view::acknowledged));
     // A joining replica reads its configuration from the log it copied from the leader.
     options.setInitialConf(
         new Configuration(PeerIds.of(spec.isInitialVoter() ? spec.initialVoters() : List.of())));
@@ -122,7 +122,7 @@ public final class JRaftNode implements RaftNode {
       impl.shutdown();
       throw new IOException("JRaft failed to start; set MILLRACE_RAFT_LOG_LEVEL=INFO for details");
     }
-    var entryGuard = new AppendEntriesGuard(view, replica.failure()::diverged);
+    var entryGuard = new AppendEntriesGuard(view, parts.failure()::diverged);
     var snapshotGuard = new InstallSnapshotGuard(view);
     transport.add(
         spec.groupId(),

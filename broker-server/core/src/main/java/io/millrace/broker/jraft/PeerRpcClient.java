@@ -60,7 +60,7 @@ final class PeerRpcClient implements RpcClient {
   public boolean init(RpcOptions options) {
     view = ((RaftNodeOptions) options).view;
     network = view.node.context.network();
-    flows = new FollowerFlows(view.node, view.replica);
+    flows = new FollowerFlows(view);
     view.node.replicators = replicators;
     // The work takes the node lock, so it must not run on the event loop.
     reconnector = brokerId -> RpcUtils.runInThread(() -> restartReplicators(brokerId));
@@ -72,8 +72,8 @@ final class PeerRpcClient implements RpcClient {
   private void restartReplicators(int brokerId) {
     // A peer can connect before the node has initialized its replicators.
     if (view.node.impl.getNodeState() != State.STATE_UNINITIALIZED) {
-      restartReplicators(brokerId, view.replica.members().voters(), false);
-      restartReplicators(brokerId, view.replica.members().learners(), true);
+      restartReplicators(brokerId, view.parts.members().voters(), false);
+      restartReplicators(brokerId, view.parts.members().learners(), true);
     }
   }
 
@@ -166,19 +166,19 @@ final class PeerRpcClient implements RpcClient {
       throws PeerRequestException {
     if (request instanceof RequestVoteRequest vote) {
       Kind kind = vote.getPreVote() ? Kind.ASKED_PRE_VOTES : Kind.ASKED_VOTES;
-      view.replica.elections().add(kind, vote.getTerm(), 0, "");
+      view.parts.elections().add(kind, vote.getTerm(), 0, "");
     }
     if (!network.isConnected(brokerId) || network.detector().isOneWay(brokerId)) {
       throw PeerRequestException.notSent("not connected to broker " + brokerId);
     }
     long leastMillis =
-        lane == Lane.ELECTIONS ? view.replica.electionPolicy().backoffMillis() : MIN_TIMEOUT_MILLIS;
+        lane == Lane.ELECTIONS ? view.parts.electionPolicy().backoffMillis() : MIN_TIMEOUT_MILLIS;
     view.node
         .transport
         .sendQueue(brokerId, lane)
         .send(
             (Message) request,
-            lane == Lane.ENTRIES && view.replica.log().config().fsync() == FsyncPolicy.ALWAYS,
+            lane == Lane.ENTRIES && view.log.config().fsync() == FsyncPolicy.ALWAYS,
             callback,
             Math.max(timeoutMs, leastMillis));
   }
@@ -199,7 +199,7 @@ final class PeerRpcClient implements RpcClient {
     return (response, error) -> {
       callback.complete(response, error);
       if (request instanceof RequestVoteRequest vote && !vote.getPreVote()) {
-        view.replica.electionPolicy().voterResponded(brokerId, vote.getTerm());
+        view.parts.electionPolicy().voterResponded(brokerId, vote.getTerm());
       }
     };
   }
@@ -230,7 +230,7 @@ final class PeerRpcClient implements RpcClient {
       int brokerId, AppendEntriesRequest heartbeat, InvokeCallback callback) {
     return (response, error) -> {
       if (response != null) {
-        view.replica
+        view.parts
             .electionPolicy()
             .followerResponded(brokerId, response instanceof AppendEntriesResponse);
       }

@@ -21,16 +21,16 @@ final class ReplicaView
         RaftTimers.Campaigns {
 
   final JRaftNode node;
-  final Replica replica;
+  final RaftNode.Parts parts;
   final RaftNode.Listener listener;
-  private final PartitionLog log;
+  final PartitionLog log;
   private final LagMonitor.ReplicaLag lag;
 
-  ReplicaView(JRaftNode node, Replica replica, RaftNode.Listener listener) {
+  ReplicaView(JRaftNode node, PartitionLog log, RaftNode.Parts parts, RaftNode.Listener listener) {
     this.node = node;
-    this.replica = replica;
+    this.parts = parts;
     this.listener = listener;
-    this.log = replica.log();
+    this.log = log;
     this.lag = node.context.network().lag().newReplica();
   }
 
@@ -42,7 +42,7 @@ final class ReplicaView
 
   @Override
   public void tooFarBehind(String reason) {
-    replica.failure().tooFarBehind(reason);
+    parts.failure().tooFarBehind(reason);
   }
 
   @Override
@@ -83,35 +83,35 @@ final class ReplicaView
   /** The metadata group is left out, because a returning broker itself makes it busy. */
   @Override
   public void acknowledged(long startNanos) {
-    if (!replica.isReadOnFollowers()) {
+    if (!parts.readOnFollowers()) {
       node.context.catchUpRate().acknowledged(startNanos);
     }
   }
 
   @Override
   public void began() {
-    replica.electionPolicy().campaignBegan();
+    parts.electionPolicy().campaignBegan();
   }
 
   @Override
   public long voteTimeoutMillis() {
-    return replica.electionPolicy().voteTimeoutMillis();
+    return parts.electionPolicy().voteTimeoutMillis();
   }
 
   @Override
   public void voteRequested(int candidate, RequestVoteRequest request) {
     if (request.getPreVote()) {
       node.quiescentFollowers.campaigned(request.getGroupId());
-      replica.electionPolicy().preVoteRequested(candidate, request.getTerm());
+      parts.electionPolicy().preVoteRequested(candidate, request.getTerm());
     } else {
-      replica.electionPolicy().voteRequested(candidate, request.getTerm());
+      parts.electionPolicy().voteRequested(candidate, request.getTerm());
     }
   }
 
   @Override
   public void voteAnswered(int candidate, RequestVoteRequest request, boolean granted) {
     Kind kind = request.getPreVote() ? Kind.ANSWERED_PRE_VOTE : Kind.ANSWERED_VOTE;
-    replica.elections().add(kind, request.getTerm(), candidate, granted ? "" : whyNot(request));
+    parts.elections().add(kind, request.getTerm(), candidate, granted ? "" : whyNot(request));
   }
 
   /** JRaft gives no reason for a rejection, so this names a rule that forbids the vote. */
@@ -125,7 +125,7 @@ final class ReplicaView
     } else if (!request.getPreVote() && votedFor != 0) {
       return "it has already voted for broker " + votedFor;
     }
-    int leader = replica.leader();
+    int leader = parts.leader().getAsInt();
     return request.getPreVote() && leader != 0 ? "the leader is still broker " + leader : "unknown";
   }
 }

@@ -1,5 +1,7 @@
 package io.millrace.broker.replica;
 
+import java.util.function.IntSupplier;
+import io.millrace.broker.raft.election.ElectionPolicy;
 import io.millrace.broker.common.Status;
 import io.millrace.broker.log.PartitionLog;
 import io.millrace.broker.raft.ProposalCallback;
@@ -91,11 +93,24 @@ public interface RaftNode {
   }
 
   /**
-   * Joins the group. The state machine must have been restored. Blocks on disk I/O.
+   * The parts of a replica that its node consults or informs.
    *
-   * @param replica supplies the members and the election policy, and learns of votes and failures
+   * @param elections receives each step of an election, for the console
+   * @param failure stops the replica
+   * @param leader returns the broker that the replica follows, or 0
+   * @param readOnFollowers see {@code ReplicaStateMachine#isReadOnFollowers}
    */
-  void start(Replica replica, Listener listener, Checkpointer checkpointer) throws IOException;
+  record Parts(
+      ReplicaMembers members,
+      ElectionPolicy electionPolicy,
+      ElectionHistory elections,
+      ReplicaFailure failure,
+      Checkpointer checkpointer,
+      IntSupplier leader,
+      boolean readOnFollowers) {}
+
+  /** Joins the group. The state machine must have been restored. Blocks on disk I/O. */
+  void start(Parts parts, Listener listener) throws IOException;
 
   /** Rejects all further requests of other members. The first step of a stop. */
   void disconnect();

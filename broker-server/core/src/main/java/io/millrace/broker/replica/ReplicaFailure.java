@@ -44,7 +44,7 @@ public final class ReplicaFailure {
   }
 
   /** The log has failed. Corruption needs a repair, and any other error only a restart. */
-  void storageFailed(Exception cause) {
+  public void storageFailed(Exception cause) {
     if (cause instanceof CorruptLogException corruption) {
       Probe.mark(Mark.CORRUPTION);
       String reason = "corrupt log: " + cause.getMessage();
@@ -80,7 +80,7 @@ public final class ReplicaFailure {
   }
 
   /** Stops the replica, so that its owner restarts it. Saves nothing: the data is intact. */
-  void restart(String reason) {
+  public void restart(String reason) {
     fail(reason, null, () -> {});
   }
 

@@ -79,7 +79,16 @@ public final class ReplicaWiring {
     if (checkpoint != null) {
       replica.applier.restore(checkpoint);
     }
-    replica.node.start(replica, replica.applier, checkpointer);
+    var parts =
+        new RaftNode.Parts(
+            replica.members(),
+            replica.electionPolicy(),
+            replica.elections(),
+            replica.failure(),
+            checkpointer,
+            replica::leader,
+            stateMachine.isReadOnFollowers());
+    replica.node.start(parts, replica.applier);
     LOG.info(
         "{}: replica {} started at entry {}, {}",
         replica.name(),
