@@ -88,7 +88,7 @@ final class AimedFaults {
     striking = true;
     run.tell("saboteur", "aims at %s, which has reached %s", broker, Formats.of(mark));
     run.hurryClients();
-    boolean cutsPower = mark == Mark.FAILED_JOURNAL && run.faults.admitPowerLoss(broker);
+    boolean cutsPower = mark == Mark.FAILED_JOURNAL && run.faults.admitsPowerLoss(List.of(broker));
     Strike strike = cutsPower ? Strike.POWER_CUT : run.anyOf(STRIKES);
     // The task that has reached the mark cannot be interrupted, except by its disk and its links.
     if (strike == Strike.CRASH) {
@@ -118,7 +118,7 @@ final class AimedFaults {
     int choice = run.random.nextInt(3);
     if (choice == 0) {
       broker.host.disk().killAfter(run.random.nextInt(1, run.random.nextBoolean() ? 4 : 20));
-    } else if (choice == 1 && broker.isRunning() && run.faults.admitPowerLoss(broker)) {
+    } else if (choice == 1 && broker.isRunning() && run.faults.admitFailedFsync(broker)) {
       run.tell("saboteur", "will fail the next fsync of %s", broker);
       broker.host.disk().failSync(1);
     }
@@ -131,13 +131,13 @@ final class AimedFaults {
 
   private void crash(SimulatedBroker broker, Mark mark) {
     List<SimulatedBroker> victims = List.of(broker);
-    if (run.random.nextInt(4) > 0 && run.faults.admitPowerLoss(broker)) {
-      if (run.fsync == FsyncPolicy.FSYNC_ALWAYS && run.random.nextInt(3) == 0) {
+    if (run.random.nextInt(4) > 0 && run.faults.admitsPowerLoss(victims)) {
+      if (run.faults.admitsPowerLoss(run.brokers) && run.random.nextInt(3) == 0) {
         blackouts.add(mark);
         victims = run.brokers.stream().filter(each -> each == broker || each.isAlive()).toList();
       }
       run.tell("saboteur", "cuts the power of %s", victims);
-      victims.forEach(SimulatedBroker::losePower);
+      run.faults.losePower(victims);
     } else {
       run.tell("saboteur", "kills %s", broker);
       broker.kill();
@@ -157,7 +157,7 @@ final class AimedFaults {
 
   private void cutPower(SimulatedBroker broker) {
     run.tell("saboteur", "cuts the power of %s", broker);
-    broker.losePower();
+    run.faults.losePower(List.of(broker));
     sleepEither(50, 2000);
     run.faults.startIfDown(broker);
   }
@@ -172,9 +172,9 @@ final class AimedFaults {
     victims.removeIf(each -> !each.isAlive());
     boolean isSlow = run.random.nextInt(3) == 0; // Timeouts then expire between the failures.
     for (SimulatedBroker victim : victims) {
-      if (run.random.nextBoolean() && run.faults.admitPowerLoss(victim)) {
+      if (run.random.nextBoolean() && run.faults.admitsPowerLoss(List.of(victim))) {
         run.tell("saboteur", "cuts the power of %s", victim);
-        victim.losePower();
+        run.faults.losePower(List.of(victim));
       } else {
         run.tell("saboteur", "kills %s", victim);
         victim.kill();

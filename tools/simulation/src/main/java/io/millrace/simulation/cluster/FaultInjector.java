@@ -25,7 +25,8 @@ import java.util.stream.IntStream;
 
 /**
  * Performs the steps of a schedule, within the fault model: a fault that destroys data waits until
- * the cluster has recovered from the previous one, because it could hit the last copy.
+ * the cluster has recovered from the previous one, because it could hit the last copy. Only power
+ * losses may pile up, since {@link LastCopies} saves that copy.
  */
 final class FaultInjector {
 
@@ -40,8 +41,11 @@ final class FaultInjector {
   /** The brokers that may not vote in all of their groups until the cluster has recovered. */
   private final Set<Integer> recovering = new TreeSet<>();
 
+  /** Those of them that have lost more than a power loss takes. */
+  private final Set<Integer> damaged = new TreeSet<>();
+
   private final Set<Integer> losingMessages = new TreeSet<>();
-  private String shrunkTopic;
+  private String resizedTopic;
   private boolean hasFaults;
   private boolean hasFullDisk;
   private boolean hasStarted;
@@ -67,17 +71,32 @@ final class FaultInjector {
     return timeKnowable;
   }
 
-  /**
-   * Returns whether a power loss is within the fault model now. If so, the caller must cause it.
-   */
-  boolean admitPowerLoss(SimulatedBroker broker) {
-    if (losesData(Fault.POWER_LOSS)) {
+  /** Returns whether a failed fsync is within the fault model. If so, the caller must cause it. */
+  boolean admitFailedFsync(SimulatedBroker broker) {
+    if (losesData(Fault.FAILED_FSYNC)) {
       if (!Set.of(broker.id()).containsAll(recovering)) {
         return false;
       }
       recovering.add(broker.id());
+      damaged.add(broker.id());
     }
     return true;
+  }
+
+  /** Returns whether these brokers may lose power now. */
+  boolean admitsPowerLoss(List<SimulatedBroker> victims) {
+    return !losesData(Fault.POWER_LOSS)
+        || victims.stream().allMatch(victim -> Set.of(victim.id()).containsAll(damaged));
+  }
+
+  void losePower(List<SimulatedBroker> victims) {
+    if (losesData(Fault.POWER_LOSS)) {
+      victims.forEach(victim -> recovering.add(victim.id()));
+      if (recovering.size() > 1) {
+        run.lastCopies.save(victims);
+      }
+    }
+    victims.forEach(SimulatedBroker::losePower);
   }
 
   boolean hasFullDisk() {
@@ -91,18 +110,28 @@ final class FaultInjector {
   void perform(Step step, Client operator) {
     run.aimedFaults.disarm(operator);
     awaitStarts(operator);
-    if ((losesData(step.fault()) && !recovering.isEmpty()) || step.fault() == Fault.RESIZE) {
+    boolean isPowerLoss = step.fault() == Fault.POWER_LOSS;
+    boolean duringChange = isPowerLoss && run.brokers.size() == 5 && step.choice() % 3 > 0;
+    Set<Integer> obstacles = isPowerLoss ? damaged : recovering;
+    if ((losesData(step.fault()) && !obstacles.isEmpty())
+        || step.fault() == Fault.RESIZE
+        || duringChange) {
       recover(operator);
     } else if (running().isEmpty()) {
       heal(operator);
     }
     SimulatedBroker broker = running().get(step.choice() % running().size());
-    if (losesData(step.fault())) {
+    if (losesData(step.fault()) && !isPowerLoss) {
       recovering.add(broker.id());
+      damaged.add(broker.id());
     }
     hasFaults = true;
     run.history.faultStarted(step.fault(), broker.id());
-    inject(step.fault(), broker, new SplittableRandom(step.choice()), operator);
+    var random = new SplittableRandom(step.choice());
+    if (duringChange) {
+      beginChange(broker, random, operator);
+    }
+    inject(step.fault(), broker, random, operator);
     run.progress.restart();
     run.aimedFaults.arm();
     operator.sleep(1 + step.millis());
@@ -134,7 +163,12 @@ final class FaultInjector {
       case PAUSE -> pauseOrStarve(broker, random);
       case ROLLING_RESTART -> running().forEach(each -> restart(each, operator));
       case POWER_LOSS ->
-          cutPower(losesData(fault) || random.nextBoolean() ? List.of(broker) : run.brokers);
+          cutPower(
+              switch (random.nextInt(3)) {
+                case 0 -> List.of(broker);
+                case 1 -> List.of(broker, run.brokers.get(others.get(0) - 1));
+                default -> run.brokers;
+              });
       case PARTITION, ONE_WAY, BRIDGE, DELAY -> disturbPeers(fault, id, others, random, operator);
       case SLOW_LINK -> {
         int kibPerSecond = 128 << random.nextInt(4);
@@ -160,29 +194,49 @@ final class FaultInjector {
         tell("has %s hand over its leaderships", broker);
         operator.tryOnce(id, ApiKind.NETWORK_FAULTS, replaceFaults().setTransferLeadership(true));
       }
-      case REASSIGN -> {
-        var move =
-            PartitionMove.newBuilder()
-                .setTopic(anyReplicatedTopic())
-                .addTo(id)
-                .addAllTo(others.subList(0, 2));
-        tell("moves %s-0 to the brokers %s", move.getTopic(), move.getToList());
-        operator.tryOnce(
-            id,
-            ApiKind.REASSIGN,
-            ReassignRequest.newBuilder()
-                .setAction(ReassignAction.REASSIGN_APPLY)
-                .addPartitions(move));
-      }
+      case REASSIGN -> reassign(id, others, operator);
       case RESIZE -> {
         // Any of them may have the only copy.
         run.brokers.forEach(each -> recovering.add(each.id()));
-        shrunkTopic = anyReplicatedTopic();
+        damaged.addAll(recovering);
+        resizedTopic = anyReplicatedTopic();
         setReplicas(1, operator);
       }
       case DELETE_INDEX, CORRUPT_INDEX ->
           throw new IllegalArgumentException(fault + " is not simulated");
     }
+  }
+
+  private void reassign(int id, List<Integer> others, Client operator) {
+    var move =
+        PartitionMove.newBuilder()
+            .setTopic(anyReplicatedTopic())
+            .addTo(id)
+            .addAllTo(others.subList(0, 2));
+    tell("moves %s-0 to the brokers %s", move.getTopic(), move.getToList());
+    operator.tryOnce(
+        id,
+        ApiKind.REASSIGN,
+        ReassignRequest.newBuilder().setAction(ReassignAction.REASSIGN_APPLY).addPartitions(move));
+  }
+
+  /**
+   * Begins a move or a growth to five replicas, into which a power loss will fall. A broker that has
+   * lost power before holds the change up, so that the new replicas run without being members.
+   */
+  private void beginChange(SimulatedBroker broker, RandomGenerator random, Client operator) {
+    List<Integer> others = new ArrayList<>(run.peersOf(broker));
+    Collections.rotate(others, random.nextInt(others.size()));
+    if (random.nextBoolean()) {
+      cutPower(List.of(run.brokers.get(others.get(0) - 1)));
+    }
+    if (random.nextBoolean()) {
+      reassign(broker.id(), others, operator);
+    } else {
+      resizedTopic = anyReplicatedTopic();
+      setReplicas(5, operator);
+    }
+    operator.sleep(1 + random.nextInt(random.nextBoolean() ? 500 : 5000));
   }
 
   private String anyReplicatedTopic() {
@@ -229,8 +283,8 @@ final class FaultInjector {
     tell("cuts the power of %s", brokers);
     for (SimulatedBroker broker : brokers) {
       IntStream.rangeClosed(1, Run.CLIENT_HOST).forEach(other -> network.cut(broker.id(), other));
-      broker.losePower();
     }
+    losePower(brokers);
   }
 
   private void disturbPeers(
@@ -384,8 +438,8 @@ final class FaultInjector {
   }
 
   private void setReplicas(int replicas, Client operator) {
-    tell("sets the replicas of %s to %d", shrunkTopic, replicas);
-    operator.alterTopic(shrunkTopic, TopicChanges.newBuilder().setReplicas(replicas));
+    tell("sets the replicas of %s to %d", resizedTopic, replicas);
+    operator.alterTopic(resizedTopic, TopicChanges.newBuilder().setReplicas(replicas));
   }
 
   /** Ends all faults, and starts the brokers that are down. */
@@ -410,9 +464,9 @@ final class FaultInjector {
     losingMessages.clear();
     impaired.clear();
     run.history.faultsEnded();
-    if (shrunkTopic != null) {
+    if (resizedTopic != null) {
       setReplicas(3, operator);
-      shrunkTopic = null;
+      resizedTopic = null;
     }
   }
 
@@ -474,6 +528,7 @@ final class FaultInjector {
     }
     hadWrongClock = false;
     recovering.clear();
+    damaged.clear();
     tell("sees that all replicas are healthy and equal");
   }
 

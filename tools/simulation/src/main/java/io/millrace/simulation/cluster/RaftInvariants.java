@@ -160,6 +160,7 @@ final class RaftInvariants {
       var acknowledged = promisesOf(group, replica).termByAcknowledgedIndex;
       acknowledged.tailMap(index).clear(); // A new leader may have replaced those.
       acknowledged.put(index, entryTerm);
+      run.lastCopies.acknowledges(broker, group, entryTerm, index);
     }
 
     @Override
@@ -167,6 +168,7 @@ final class RaftInvariants {
       if (!group(group).committed.containsKey(index)) {
         group(group).log.committed(batch.slice());
       }
+      run.lastCopies.applies(broker, group, term, index);
       var entry = new Entry(term, BatchHeader.crc(batch, batch.position()));
       check(
           agrees(group(group).committed, index, entry),

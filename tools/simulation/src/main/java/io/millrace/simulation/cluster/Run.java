@@ -84,6 +84,7 @@ final class Run {
   final ProgressCheck progress = new ProgressCheck(this);
   final AimedFaults aimedFaults;
   final RaftInvariants invariants = new RaftInvariants(this);
+  final LastCopies lastCopies = new LastCopies();
   final List<Topic> topics = new ArrayList<>();
   final Set<Long> producerIds = new HashSet<>();
 

@@ -84,11 +84,13 @@ final class SimulatedBroker {
   void replaceDisk(List<Integer> voters) {
     host.replaceDisk(new SimulatedDisk(run.random.nextLong()));
     hasCorruptDisk = false;
+    run.lastCopies.forget(this);
     BrokerStorage.format(host.disk(), DATA, "simulated", id(), voters);
   }
 
   void losePower() {
     kill();
+    run.lastCopies.forget(this);
     hasLostPower = true;
   }
 

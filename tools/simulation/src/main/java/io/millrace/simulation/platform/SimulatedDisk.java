@@ -68,6 +68,13 @@ public final class SimulatedDisk implements Disk {
     /** Unreadable pages. Overwriting one repairs it. */
     final Set<Integer> unreadable = new HashSet<>();
 
+    void sync() {
+      oldPages.keySet().retainAll(forgotten);
+      if (!sizeForgotten) {
+        syncedSize = size;
+      }
+    }
+
     Node copy() {
       Node copy = new Node();
       copy.data = data.clone();
@@ -286,6 +293,17 @@ public final class SimulatedDisk implements Disk {
     names.putAll(durableNames);
     names.values().forEach(this::forget);
     restart();
+  }
+
+  /** Makes the files of a directory durable, as the kernel may do at any time. */
+  public synchronized void writeBack(Path directory) {
+    settleNames(each -> each.path.startsWith(directory));
+    names.forEach(
+        (path, node) -> {
+          if (path.startsWith(directory)) {
+            node.sync();
+          }
+        });
   }
 
   /** Durably flips one bit. */
@@ -735,10 +753,7 @@ public final class SimulatedDisk implements Disk {
           node.sizeForgotten = true;
           throw new IOException("simulated fsync failure of " + path);
         }
-        node.oldPages.keySet().retainAll(node.forgotten);
-        if (!node.sizeForgotten) {
-          node.syncedSize = node.size;
-        }
+        node.sync();
       }
     }
 
