@@ -21,7 +21,6 @@ import io.millrace.broker.io.DiskSpace;
 import io.millrace.broker.partition.Partition;
 import io.millrace.broker.peer.NetworkFaults;
 import io.millrace.broker.replica.lifecycle.BrokerStorage;
-import io.millrace.broker.replica.repair.ReplicaLocator;
 import io.millrace.protocol.message.BrokerStatusRequest;
 import io.millrace.protocol.message.ReplicaStatus;
 import java.io.IOException;
@@ -118,26 +117,11 @@ public final class Broker implements AutoCloseable {
   private Broker(BrokerContext context, Extensions extensions) throws IOException {
     this.extensions = extensions;
     this.context = context;
-    raft = new RaftLayer(context, this::address, new MetadataLocator());
+    raft = new RaftLayer(context, this::address);
     cluster = new ClusterLayer(context, raft, this::transferLeadership);
     partitions = new PartitionLayer(context, raft, cluster);
     api = new ApiLayer(context, raft, cluster, partitions);
     monitor = new MonitorLayer(context, raft, cluster, partitions);
-  }
-
-  /** Looks replicas up in the metadata, which is current once it has this broker's registration. */
-  private final class MetadataLocator implements ReplicaLocator {
-
-    @Override
-    public Collection<Integer> brokersOf(String raftGroup) {
-      return raft.peers.holdersOf(raftGroup, partitions.local.idOf(raftGroup));
-    }
-
-    @Override
-    public boolean isCurrent(String raftGroup) {
-      // The metadata replica is exempt, because it must be repaired to apply the registration.
-      return raftGroup.equals(RaftGroupId.METADATA_NAME) || cluster.registrar.isCaughtUp();
-    }
   }
 
   /** Listens first so that peers can connect, and registers last, when everything is running. */

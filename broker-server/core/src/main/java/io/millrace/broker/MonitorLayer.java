@@ -41,7 +41,7 @@ final class MonitorLayer {
             () -> catchUp.isComplete(raft.metadataGroup.state()),
             cluster.metadata::hasLeaderContact,
             raft.network::hasRejectedHandshake,
-            raft.replicas::isDiskHung,
+            raft.replicas.disk()::isHung,
             context.diskSpace);
     events =
         new ClusterEvents(

@@ -28,7 +28,6 @@ import io.millrace.broker.replica.RaftContext;
 import io.millrace.broker.replica.lifecycle.FirstStart;
 import io.millrace.broker.replica.lifecycle.MetadataReplica;
 import io.millrace.broker.replica.lifecycle.ReplicaManager;
-import io.millrace.broker.replica.repair.ReplicaLocator;
 import io.millrace.broker.time.ClusterClock;
 import io.millrace.common.ErrorCode;
 import io.millrace.protocol.frame.NameResolver;
@@ -68,7 +67,7 @@ final class RaftLayer {
   private final AtomicBoolean metOtherHistory = new AtomicBoolean();
 
   RaftLayer(
-      BrokerContext context, Supplier<InetSocketAddress> advertised, ReplicaLocator replicaLocator)
+      BrokerContext context, Supplier<InetSocketAddress> advertised)
       throws IOException {
     this.context = context;
     startMillis = context.scheduler.nowMillis();
@@ -126,7 +125,6 @@ final class RaftLayer {
                     !config.isSet(BrokerConfig.CATCHUP_BYTES_PER_SECOND),
                     Platform.current()::nanoTime),
                 directory.unsyncedBytesMayBeLost()),
-            replicaLocator,
             context.meters);
     metadataReplica =
         new MetadataReplica(directory, context.disk, replicas, metadataGroup, context.diskPool);

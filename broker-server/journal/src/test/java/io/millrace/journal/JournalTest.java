@@ -701,4 +701,18 @@ class JournalTest {
     assertThat(storage.corruptions).singleElement().asString().startsWith(FILE + " is corrupt");
     assertThat(List.of(0, 1, 2)).allMatch(storage::isAffected);
   }
+
+  @Test
+  void segmentsCannotReplaceTheJournalAfterTheirVolumeWasMountedAgain() throws Exception {
+    var disk = new SimulatedDisk(1);
+    Path directory = Path.of("/data");
+    disk.createDirectory(directory);
+    var marker = new JournalMarker(disk, directory);
+    marker.create();
+    disk.restart();
+    assertThat(marker.hasPageCacheSurvived()).isTrue();
+
+    disk.remount();
+    assertThat(marker.hasPageCacheSurvived()).isFalse();
+  }
 }

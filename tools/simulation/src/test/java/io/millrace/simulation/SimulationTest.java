@@ -116,10 +116,21 @@ class SimulationTest {
   @Test
   void flippedTermLosesNoRecordAfterAPowerLoss() throws InterruptedException {
     String steps = repeated(3, "corrupt:171:0:overlap,power_loss:3:10:recover");
-    // Only with fsync=always do all brokers lose power, and then none has an unsynced tail.
+    // Only with fsync=always does the power loss come before the repair. No tail is unsynced then.
     checkUntil(
         reaches(Mark.IMPOSSIBLE_TERM).and(reaches(Mark.UNSYNCED_TAIL).negate()),
         seed -> schedule(seed, steps, Set.of()));
+  }
+
+  /** No log reaches a floor, so the metadata leader must compare them all. */
+  @Tag("faults")
+  @Test
+  void partitionWithoutFsyncGetsALeaderAfterPowerLosses() throws InterruptedException {
+    String steps = "power_loss:1:500:overlap,power_loss:3:500:recover,power_loss:2:500:recover";
+    for (long first = 0; first < 100; first += 10) {
+      long offset = first;
+      checkUntil(reaches(Mark.LOWERED_FLOOR), seed -> schedule(offset + seed, steps, Set.of()));
+    }
   }
 
   /** A new leader truncates its log while its first probe of broker 1 is held up. */

@@ -270,8 +270,8 @@ public record StatusReport(
         .setFreeBytes(diskSpace.freeBytes())
         .setLowBytes(diskSpace.limits().lowBytes())
         .setCriticalBytes(diskSpace.limits().criticalBytes())
-        .setHangs(replicas.isDiskHung())
-        .setSlow(replicas.isDiskSlow())
+        .setHangs(replicas.disk().isHung())
+        .setSlow(replicas.disk().isSlow())
         .build();
   }
 }

@@ -89,7 +89,6 @@ record SurvivingReplicas(
                 "%s is led by broker %d and needs no recovery", name, broker);
           }
         });
-    // The assignment differs from the Raft configuration only during a reassignment.
     long voting =
         assignment.replicas().stream()
             .filter(replica -> replica.role() != ReplicaEntry.Role.LEARNER)
@@ -97,7 +96,8 @@ record SurvivingReplicas(
             .filter(ReplicaStateResponse::getVotes)
             .count();
     int voters = assignment.voters().size();
-    if (assignment.soleSurvivor() == null && voting > voters / 2) {
+    // During a reassignment, a running replica may not be a member yet.
+    if (assignment.soleSurvivor() == null && !assignment.isReassigning() && voting > voters / 2) {
       throw ReplicaAdmin.rejected(
           "%d of %d replicas of %s are voting and can elect a leader; see `cluster status`",
           voting, voters, name);

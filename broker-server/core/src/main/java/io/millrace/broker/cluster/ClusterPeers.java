@@ -81,25 +81,6 @@ public final class ClusterPeers implements BrokerLiveness, AutoCloseable {
         : connected.get(Math.floorMod(roundRobin.getAndIncrement(), connected.size()));
   }
 
-  /**
-   * Returns the brokers assigned to a Raft group.
-   *
-   * @param id the local replica, or null if the group is not a known partition
-   */
-  public Collection<Integer> holdersOf(String raftGroupName, @Nullable ReplicaId id) {
-    RaftGroupId key =
-        raftGroupName.equals(RaftGroupId.METADATA_NAME)
-            ? RaftGroupId.METADATA
-            : id == null ? null : new RaftGroupId(id.topicId(), id.partition());
-    PartitionEntry raftGroup = key == null ? null : metadataGroup.state().raftGroup(key);
-    if (raftGroup == null && key != null && key.isMetadata()) {
-      return network.connectedPeers(); // A joining broker has no metadata yet.
-    }
-    return raftGroup == null
-        ? List.of()
-        : raftGroup.replicas().stream().map(ReplicaEntry::broker).distinct().toList();
-  }
-
   /** Returns the generation of a broker's metadata replica, or 0 if unknown. */
   public int metadataGenerationOf(int brokerId) {
     PartitionEntry raftGroup = metadataGroup.state().metadataGroup();

@@ -48,6 +48,7 @@ public enum Mark {
   /** A resync is about to remove entries that differ from its source's. */
   DIVERGENT_ENTRIES,
   RESYNC_FROM_SCRATCH,
+  LOWERED_FLOOR,
   REPAIR_COMPLETE,
 
   // The journal. A name that begins with JOURNAL_ is a step, which is marked before it begins.

@@ -159,7 +159,7 @@ final class SegmentLogStorage implements LogStorage {
     // Record configurations first, so that any checkpoint covering these entries includes them.
     for (LogEntry entry : entries) {
       if (entry.getType() == EntryType.ENTRY_TYPE_CONFIGURATION) {
-        configurations.add(Configurations.at(entry));
+        addConfiguration(Configurations.at(entry));
       }
     }
     try {
@@ -172,6 +172,18 @@ final class SegmentLogStorage implements LogStorage {
     }
     onWritten.run();
     return entries.size();
+  }
+
+  /**
+   * A change of members is fsynced under every policy. The old members delete their logs after it, so
+   * a group that lost the change in a power loss would wait for their votes forever.
+   */
+  private void addConfiguration(ConfigurationAt added) {
+    ConfigurationAt previous = configurations.newest();
+    if (previous != null && !previous.getConfiguration().equals(added.getConfiguration())) {
+      log.requireFsyncUpTo(added.getIndex());
+    }
+    configurations.add(added);
   }
 
   /** Fsyncs the log, or has JRaft wait for an fsync that it shares with other logs. */

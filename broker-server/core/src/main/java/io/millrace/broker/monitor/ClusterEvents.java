@@ -1,5 +1,6 @@
 package io.millrace.broker.monitor;
 
+import io.millrace.broker.cluster.message.LowerFloor;
 import static java.util.Objects.requireNonNull;
 
 import com.google.protobuf.Message;
@@ -130,6 +131,7 @@ public final class ClusterEvents implements MetadataRaftGroup.Listener, LeaderDi
               command.getSetDraining().getBroker());
       case FORGET_BROKER -> admin("Removed broker %s", command.getForgetBroker().getBroker());
       case LOSS_ACCEPTED -> lossAccepted(command.getLossAccepted());
+      case LOWER_FLOOR -> floorLowered(command.getLowerFloor(), before, after);
       default -> {} // Internal bookkeeping.
     }
   }
@@ -245,6 +247,13 @@ public final class ClusterEvents implements MetadataRaftGroup.Listener, LeaderDi
     } else {
       admin("Forced an unsafe recovery of %s: %s", name, loss.getText());
     }
+  }
+
+  private void floorLowered(LowerFloor command, MetadataState before, MetadataState after) {
+    String name = after.nameOf(after.requireRaftGroup(command.getTopicId(), command.getPartition()));
+    after.losses().stream()
+        .skip(before.losses().size())
+        .forEach(loss -> admin("Accepted a possible loss in %s: %s", name, loss.text()));
   }
 
   private void admin(String format, Object... arguments) {

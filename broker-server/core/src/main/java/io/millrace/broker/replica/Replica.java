@@ -281,11 +281,6 @@ public final class Replica implements RaftGroup {
     return applier.stateMachine.hasWriteBacklog();
   }
 
-  /** See {@link ReplicaStateMachine#isReadOnFollowers}. */
-  public boolean isReadOnFollowers() {
-    return applier.stateMachine.isReadOnFollowers();
-  }
-
   public ReplicaMembers members() {
     return members;
   }

@@ -1,5 +1,11 @@
 package io.millrace.broker.replica;
 
+import io.millrace.broker.io.Disk;
+import io.millrace.broker.log.PartitionLog;
+import io.millrace.broker.raft.storage.Damage;
+import io.millrace.broker.raft.storage.LogEnd;
+import io.millrace.broker.raft.storage.HardState;
+import io.millrace.broker.raft.storage.CheckpointStore;
 import io.millrace.broker.common.Mark;
 import io.millrace.broker.common.Probe;
 import io.millrace.broker.log.segment.CorruptLogException;
@@ -51,7 +57,7 @@ public final class ReplicaFailure {
       fail(
           reason,
           cause,
-          () -> hardState.saveCorruption(spec.groupId(), corruption.firstIndex(), reason));
+          () -> damage().corrupt(corruption.firstIndex(), reason));
     } else {
       fail(Objects.requireNonNullElse(cause.getMessage(), cause.toString()), cause, () -> {});
     }
@@ -63,7 +69,7 @@ public final class ReplicaFailure {
     fail(
         reason,
         null,
-        () -> hardState.saveHealth(spec.groupId(), StoredHealth.STORED_NO_VOTE, reason));
+        () -> damage().lostEntries(reason));
   }
 
   /**
@@ -75,8 +81,33 @@ public final class ReplicaFailure {
     fail(reason, null, () -> tooFarBehind = true);
   }
 
-  public boolean isTooFarBehind() {
-    return tooFarBehind;
+  /** Records whether the stopped replica must truncate its log, and whether it must resync. */
+  public void saveAfterStop(Disk disk, PartitionLog log, String reason) throws IOException {
+    // With fsync=always, nothing after the recovery point was acknowledged, so any log failure can
+    // be handled by truncating there. With other policies that could lose acknowledged entries.
+    // They truncate only after a failed fsync, and the replica must then resync.
+    HardState state = hardState.state(spec.groupId());
+    boolean syncsBeforeAck = spec.syncsBeforeAck(state);
+    boolean truncates = syncsBeforeAck ? log.failed() : log.durabilityUnknown();
+    boolean resyncs = (truncates && !syncsBeforeAck) || (tooFarBehind && !log.failed());
+    if (resyncs && state.isHealthy()) {
+      damage().lostTail(reason, endIfKnown(disk, log), truncates ? log.recoveryPoint() : null);
+    } else if (truncates) {
+      damage().syncFailed(log.recoveryPoint());
+    }
+  }
+
+  private @Nullable LogEnd endIfKnown(Disk disk, PartitionLog log) {
+    try {
+      return CheckpointStore.endOf(disk, log);
+    } catch (IOException e) {
+      LOG.error("{}: failed to read the end of the log", spec.displayName(), e);
+      return null;
+    }
+  }
+
+  private Damage damage() {
+    return hardState.damage(spec.groupId());
   }
 
   /** Stops the replica, so that its owner restarts it. Saves nothing: the data is intact. */

@@ -28,6 +28,7 @@ class LeadershipPolicyProperties {
 
   private static final Set<Symptom> WELL = Set.of();
   private static final Set<Symptom> SATURATED = Set.of(STANDING_QUEUES, SATURATED_UPLINK);
+  private static final Set<Symptom> BEHIND = Set.of(LAG, Symptom.LAG_BEHIND_SEVERAL);
   private static final Set<Symptom> OVERLOADED =
       Set.of(STANDING_QUEUES, SATURATED_UPLINK, LAG, SLOW_DISK);
 
@@ -44,7 +45,7 @@ class LeadershipPolicyProperties {
 
   @Provide
   Arbitrary<List<Set<Symptom>>> clusters() {
-    return Arbitraries.of(WELL, SATURATED, OVERLOADED, Set.of(HUNG_DISK), Set.of(SATURATED_UPLINK))
+    return Arbitraries.of(WELL, SATURATED, BEHIND, OVERLOADED, Set.of(HUNG_DISK), Set.of(SATURATED_UPLINK))
         .list()
         .ofMinSize(1)
         .ofMaxSize(7);
@@ -89,5 +90,12 @@ class LeadershipPolicyProperties {
     assertThat(policy.successors(List.of(2, 3, 4), Relief.EVERYTHING)).containsExactly(4);
     assertThat(policy.successors(List.of(2, 3), Relief.EVERYTHING)).containsExactly(2);
     assertThat(policy.successors(List.of(2, 3), Relief.BUSY_PARTITIONS)).isEmpty();
+  }
+
+  @Example
+  void brokerThatLagsBehindSeveralHandsOverUnlessTheyAreTheCause() {
+    assertThat(reliefs(at(1, List.of(BEHIND, WELL, WELL)))).containsExactly(Relief.WHILE_LAGGING);
+    assertThat(reliefs(at(1, List.of(BEHIND, SATURATED, SATURATED)))).isEmpty();
+    assertThat(reliefs(at(1, List.of(BEHIND, BEHIND, WELL)))).isEmpty();
   }
 }

@@ -412,6 +412,19 @@ class DataDirectoryTest {
   }
 
   @Test
+  void volumeThatWasMountedAgainMayHaveLostUnsyncedBytes() throws IOException {
+    var volume = new SimulatedDisk(1);
+    Path directory = Path.of("/data");
+    volume.createDirectory(directory);
+    new LastRunFile(volume, directory).recovered();
+    volume.restart();
+    assertThat(new LastRunFile(volume, directory).unsyncedBytesMayBeLost()).isFalse();
+
+    volume.remount();
+    assertThat(new LastRunFile(volume, directory).unsyncedBytesMayBeLost()).isTrue();
+  }
+
+  @Test
   void shutdownBeforeRecoveryIsUnclean() {
     format();
     DataDirectory first = open();

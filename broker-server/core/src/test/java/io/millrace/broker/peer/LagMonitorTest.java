@@ -45,4 +45,18 @@ class LagMonitorTest {
     followAtDistance(0);
     assertThat(lagging.lags()).isFalse();
   }
+
+  @Test
+  void onlyLagBehindTheLeadersOnTwoBrokersPointsAtThisOne() {
+    LagMonitor.ReplicaLag other = lagging.newReplica();
+    other.observe(2, 0, now);
+    Runnable copied = lagging.newRepair();
+    followAtDistance(7000);
+    other.observe(2, 0, now);
+    copied.run();
+    assertThat(lagging.lagsBehindSeveral()).isFalse();
+
+    other.observe(3, 0, now);
+    assertThat(lagging.lagsBehindSeveral()).isTrue();
+  }
 }

@@ -369,4 +369,13 @@ class ClusterHealthTest {
         .setRemedy("Delete some");
     assertThat(table(false)).contains("2 queues - 9 9 Delete some");
   }
+
+  @Test
+  void partitionIsNotOkWhileItsLeaderHasASlowLink() {
+    statuses.get(3).setLagsBehindSeveral(true);
+    assertThat(view().problems()).singleElement().asString().startsWith("broker 3: lags behind");
+
+    statuses.get(2).setLagsBehindSeveral(true);
+    assertThat(view().problems()).contains("orders/0: broker 2 leads, but is slow to acknowledge");
+  }
 }

@@ -162,13 +162,15 @@ final class FaultInjector {
       case KILL -> kill(broker, random);
       case PAUSE -> pauseOrStarve(broker, random);
       case ROLLING_RESTART -> running().forEach(each -> restart(each, operator));
-      case POWER_LOSS ->
-          cutPower(
-              switch (random.nextInt(3)) {
-                case 0 -> List.of(broker);
-                case 1 -> List.of(broker, run.brokers.get(others.get(0) - 1));
-                default -> run.brokers;
-              });
+      case POWER_LOSS -> {
+        if (!random.nextBoolean()) {
+          cutPower(run.brokers);
+        } else if (random.nextBoolean()) {
+          cutPower(List.of(broker, run.brokers.get(others.get(0) - 1)));
+        } else {
+          cutPower(List.of(broker));
+        }
+      }
       case PARTITION, ONE_WAY, BRIDGE, DELAY -> disturbPeers(fault, id, others, random, operator);
       case SLOW_LINK -> {
         int kibPerSecond = 128 << random.nextInt(4);

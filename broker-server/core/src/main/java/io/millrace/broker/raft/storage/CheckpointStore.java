@@ -1,5 +1,6 @@
 package io.millrace.broker.raft.storage;
 
+import io.millrace.broker.log.ReadableLog;
 import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.millrace.broker.io.AtomicFile;
 import io.millrace.broker.io.Disk;
@@ -131,6 +132,21 @@ public final class CheckpointStore {
     return lastSynced != null && lastSynced.index() >= index
         ? lastSynced
         : new RecoveryPoint(index, 0, 0);
+  }
+
+  /** Returns a log's end, taken from its checkpoint if retention has emptied the log. */
+  public static LogEnd endOf(Disk disk, ReadableLog log) throws IOException {
+    long last = log.lastIndex();
+    long term = log.termAt(last);
+    if (term == 0) {
+      term =
+          open(disk, log.directory()).checkpoints().stream()
+              .filter(checkpoint -> checkpoint.getIndex() == last)
+              .mapToLong(Checkpoint::getTerm)
+              .findFirst()
+              .orElse(0);
+    }
+    return new LogEnd(term, last);
   }
 
   /** Returns the highest index that both generations cover. */

@@ -79,9 +79,18 @@ public record HardState(GroupRecord record) {
     return record.getSyncFailedFrom() - 1;
   }
 
-  /** Returns the last entry that an unhealthy replica may have acknowledged, or null if unknown. */
-  public @Nullable LastEntry stoppedAt() {
-    return record.hasStoppedAt() ? record.getStoppedAt() : null;
+  /**
+   * Returns what the log of an unhealthy replica must reach before it votes; see {@link Damage}.
+   * Without a stored floor it is the end of the term, because the term is always fsynced before an
+   * entry of it is acknowledged.
+   */
+  public LogEnd floor() {
+    if (isJoining()) {
+      return LogEnd.EMPTY;
+    }
+    return record.hasFloor()
+        ? new LogEnd(record.getFloor().getTerm(), record.getFloor().getIndex())
+        : LogEnd.ofTerm(term());
   }
 
   public boolean lossPermitted() {

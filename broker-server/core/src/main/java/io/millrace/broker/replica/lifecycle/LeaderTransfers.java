@@ -97,7 +97,7 @@ public final class LeaderTransfers implements AutoCloseable {
   /** A write backlog shows that the disks of the followers work, which needs no confirmation. */
   private boolean isConfirmed(Relief relief) {
     return neededMillis.merge(relief, CHECK_MILLIS, Long::sum) > relief.confirmMillis
-        || (relief == Relief.EVERYTHING && replicas.isDiskAboutToStallWrites());
+        || (relief == Relief.EVERYTHING && replicas.disk().isAboutToStallWrites());
   }
 
   /** Returns whether any transfer has begun. */
@@ -160,7 +160,7 @@ public final class LeaderTransfers implements AutoCloseable {
             (drained, failure) -> {
               // With a hung disk the drain may never finish. The in-flight batches have long been
               // in the Raft log, so the transfer cannot reject them and retries are deduplicated.
-              boolean ready = failure == null || replicas.isDiskHung();
+              boolean ready = failure == null || replicas.disk().isHung();
               if (ready && replica.transferLeadership(to)) {
                 return Status.OK;
               }

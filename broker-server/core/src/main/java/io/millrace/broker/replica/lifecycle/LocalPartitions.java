@@ -1,5 +1,6 @@
 package io.millrace.broker.replica.lifecycle;
 
+import io.millrace.broker.cluster.ClusterMetadata;
 import io.millrace.broker.cluster.LeaderDirectory;
 import io.millrace.broker.cluster.LocalReplicas;
 import io.millrace.broker.cluster.MetadataService;
@@ -64,7 +65,7 @@ public final class LocalPartitions implements LocalReplicas, PartitionLookup {
   private final PartitionEnvironment environment;
   private final Function<Partition, Map<ControlType, PartitionExtension>> modules;
   private final LeaderDirectory leaders;
-  private final MetadataService metadata;
+  private final ClusterMetadata metadata;
   private final Predicate<MetadataState> caughtUp;
   private final Map<RaftGroupId, Partition> serving = new ConcurrentHashMap<>();
   private final Map<String, ReplicaId> started = new ConcurrentHashMap<>();
@@ -83,7 +84,7 @@ public final class LocalPartitions implements LocalReplicas, PartitionLookup {
       PartitionEnvironment environment,
       Function<Partition, Map<ControlType, PartitionExtension>> modules,
       LeaderDirectory leaders,
-      MetadataService metadata,
+      ClusterMetadata metadata,
       Predicate<MetadataState> caughtUp) {
     this.caughtUp = caughtUp;
     this.executors = executors;
@@ -176,10 +177,7 @@ public final class LocalPartitions implements LocalReplicas, PartitionLookup {
   private void createDirectory(ReplicaId id) throws IOException {
     if (id.generation() > 0) {
       // Persist this first. Otherwise the empty directory would look like an initial voter's.
-      hardState.saveHealth(
-          id.raftGroupName(),
-          StoredHealth.STORED_JOINING,
-          "joining the partition; the log has not been copied yet");
+      hardState.damage(id.raftGroupName()).joining("joining the partition; the log has not been copied yet");
     }
     directories.create(id);
   }
@@ -235,7 +233,8 @@ public final class LocalPartitions implements LocalReplicas, PartitionLookup {
             },
             leaders,
             serving,
-            () -> changed.accept(id.raftGroupName())));
+            () -> changed.accept(id.raftGroupName())),
+        new PartitionMetadata(id.raftGroup(), metadata));
   }
 
   /** Applies the settings that decide which records a partition accepts. */
@@ -339,12 +338,7 @@ public final class LocalPartitions implements LocalReplicas, PartitionLookup {
     if (!hardState.contains(id.raftGroupName())) {
       return false;
     }
-    if (!hardState.state(id.raftGroupName()).isJoining()) {
-      hardState.saveHealth(
-          id.raftGroupName(),
-          StoredHealth.STORED_NO_VOTE,
-          "the replica directory or its identity file was missing or corrupt");
-    }
+    hardState.damage(id.raftGroupName()).lostEntries("the replica directory or its identity file was missing or corrupt");
     directories.create(id);
     return true;
   }

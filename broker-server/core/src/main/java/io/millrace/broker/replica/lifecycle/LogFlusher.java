@@ -1,5 +1,6 @@
 package io.millrace.broker.replica.lifecycle;
 
+import io.millrace.broker.log.LogConfig;
 import static java.util.Objects.requireNonNull;
 
 import io.millrace.broker.common.Platform;
@@ -55,6 +56,40 @@ final class LogFlusher {
     if (usesInterval(replica) && ticking.compareAndSet(false, true)) {
       repeat(this::syncDueLogs, TICK_MILLIS);
     }
+  }
+
+  boolean hasPolicy(Replica replica, LogConfig wanted) {
+    LogConfig config = replica.log().config();
+    boolean acksBeforeFsync = wanted.fsync() != FsyncPolicy.ALWAYS;
+    return config.fsync() == wanted.fsync()
+        && config.fsyncIntervalMillis() == wanted.fsyncIntervalMillis()
+        && hardState.state(replica.spec().groupId()).acksBeforeFsync(acksBeforeFsync)
+            == acksBeforeFsync;
+  }
+
+  /**
+   * Switches the fsync policy of a replica, which must keep running meanwhile.
+   *
+   * <p>Whenever the power fails, the hard state must say whether acknowledged entries may be lost.
+   * So it is marked before the first entry skips its fsync, and cleared only after the last one has
+   * been fsynced.
+   */
+  void setPolicy(Replica replica, LogConfig wanted) throws IOException {
+    String raftGroup = replica.spec().groupId();
+    if (wanted.fsync() != FsyncPolicy.ALWAYS) {
+      hardState.saveAcksBeforeFsync(raftGroup, true);
+      replica.log().setFsync(wanted.fsync(), wanted.fsyncIntervalMillis());
+      started(replica);
+      return;
+    }
+    replica.log().setFsync(FsyncPolicy.ALWAYS, 0);
+    try {
+      replica.log().sync();
+    } catch (IOException e) {
+      replica.storageFailed(e);
+      throw e;
+    }
+    hardState.saveAcksBeforeFsync(raftGroup, false);
   }
 
   private void repeat(Runnable task, long millis) {

@@ -1,5 +1,11 @@
 package io.millrace.broker.replica.lifecycle;
 
+import io.millrace.broker.cluster.message.LowerFloor;
+import io.millrace.broker.cluster.metadata.state.FloorDecision;
+import io.millrace.broker.cluster.metadata.state.PartitionEntry;
+import io.millrace.broker.raft.storage.LogEnd;
+import io.millrace.broker.replica.repair.GroupMetadata;
+import org.jspecify.annotations.Nullable;
 import io.millrace.broker.cluster.metadata.MetadataRaftGroup;
 import io.millrace.broker.cluster.metadata.state.RaftGroupId;
 import io.millrace.broker.datadir.DataDirectory;
@@ -33,7 +39,7 @@ import org.slf4j.LoggerFactory;
  *
  * <p>Threading: thread-safe. Replacements run on the executor.
  */
-public final class MetadataReplica {
+public final class MetadataReplica implements GroupMetadata {
 
   private static final Logger LOG = LoggerFactory.getLogger(MetadataReplica.class);
 
@@ -90,7 +96,7 @@ public final class MetadataReplica {
   /** Starts the replica if its generation has been assigned. */
   public synchronized void start() {
     if (generation >= 0) {
-      replicas.start(spec(generation), this::resetStateMachine);
+      replicas.start(spec(generation), this::resetStateMachine, this);
     }
   }
 
@@ -115,6 +121,18 @@ public final class MetadataReplica {
     return metadataGroup;
   }
 
+  @Override
+  public @Nullable PartitionEntry assignment() {
+    return metadataGroup.state().metadataGroup();
+  }
+
+  /** The metadata log always fsyncs, so all that it can lose was promised. */
+  @Override
+  public FloorDecision lowerFloor(LowerFloor request, LogEnd floor) {
+    return new FloorDecision.Wait(
+        "no metadata leader; if a majority is lost for good, run `partition recover --metadata`");
+  }
+
   /** Adopts the generation that the metadata leader assigned at registration. */
   public void registered(int givenGeneration) {
     if (givenGeneration > 0) {
@@ -132,7 +150,7 @@ public final class MetadataReplica {
         LOG.warn("The local metadata replica was replaced; quarantining its files");
         replicas.stop(RaftGroupId.METADATA_NAME);
       }
-      replicas.resetToJoining(next, this::resetStateMachine);
+      replicas.resetToJoining(next, this::resetStateMachine, this);
       file.write(Map.of(GENERATION_KEY, Integer.toString(givenGeneration)));
       generation = givenGeneration;
       start();

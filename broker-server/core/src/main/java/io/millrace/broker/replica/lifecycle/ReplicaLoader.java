@@ -1,5 +1,7 @@
 package io.millrace.broker.replica.lifecycle;
 
+import io.millrace.broker.raft.storage.Damage;
+import io.millrace.broker.raft.storage.LogEnd;
 import static java.util.Objects.requireNonNull;
 
 import io.millrace.broker.common.Mark;
@@ -69,7 +71,7 @@ record ReplicaLoader(
       if (log.recovery().truncatedAfterSyncFailure() && !spec.syncsBeforeAck(state)) {
         throw suspect("an fsync failed and the log was truncated to index " + log.lastIndex());
       }
-      hardState.truncateAfterSyncFailure(spec.groupId(), log);
+      damage().truncateAfterSyncFailure(log);
       if (log.config().fsync() != FsyncPolicy.ALWAYS && !state.acksBeforeFsync(false)) {
         hardState.saveAcksBeforeFsync(spec.groupId(), true);
       }
@@ -102,7 +104,7 @@ record ReplicaLoader(
     }
     if (acksMayBeLost) {
       Probe.mark(Mark.UNSYNCED_TAIL);
-      throw suspect("the machine went down before the log was fsynced");
+      throw suspect("the machine or its volume went down before the log was fsynced");
     }
     if (state.syncFailed() && !spec.syncsBeforeAck(state)) {
       throw suspect("an fsync failed");
@@ -132,8 +134,11 @@ record ReplicaLoader(
     } catch (LogFailedException e) {
       // After power loss the stored recovery point can precede acknowledged entries, even with
       // fsync=always. Truncating to it is therefore not enough.
-      hardState.saveSyncFailure(spec.groupId(), checkpoints.durablePoint(e.lastSynced()));
-      throw suspect("an fsync failed during startup: " + e.getMessage());
+      String reason = "an fsync failed during startup: " + e.getMessage();
+      boolean knowsEnd = e.lastSynced() != null && spec.syncsBeforeAck(state);
+      LogEnd floor = knowsEnd ? new LogEnd(e.lastTerm(), e.lastIndex()) : null;
+      damage().lostTail(reason, floor, checkpoints.durablePoint(e.lastSynced()));
+      throw new ReplicaNotStartedException(reason);
     }
   }
 
@@ -187,20 +192,24 @@ record ReplicaLoader(
   ReplicaNotStartedException corrupt(CorruptLogException corruption) throws IOException {
     String reason = "corrupt log: " + corruption.getMessage();
     Probe.mark(Mark.CORRUPTION);
-    hardState.saveCorruption(spec.groupId(), corruption.firstIndex(), reason);
+    damage().corrupt(corruption.firstIndex(), reason);
     return new ReplicaNotStartedException(reason);
   }
 
   /** Marks a replica that may have lost entries anywhere in its log. */
   private ReplicaNotStartedException mustResync(String reason) throws IOException {
     Probe.mark(Mark.CORRUPTION);
-    hardState.saveHealth(spec.groupId(), StoredHealth.STORED_NO_VOTE, reason);
+    damage().lostEntries(reason);
     return new ReplicaNotStartedException(reason);
   }
 
   /** Marks a replica that may have lost entries only from its tail. */
   private ReplicaNotStartedException suspect(String reason) throws IOException {
-    hardState.saveHealth(spec.groupId(), StoredHealth.STORED_SUSPECT, reason);
+    damage().lostTail(reason);
     return new ReplicaNotStartedException(reason);
+  }
+
+  private Damage damage() {
+    return hardState.damage(spec.groupId());
   }
 }

@@ -1,5 +1,8 @@
 package io.millrace.broker.replica.lifecycle;
 
+import io.millrace.broker.replica.repair.GroupMetadata;
+import io.millrace.broker.cluster.metadata.state.PartitionEntry;
+import io.millrace.broker.raft.storage.Damage;
 import static java.util.Objects.requireNonNull;
 
 import io.micrometer.core.instrument.MeterRegistry;
@@ -34,7 +37,6 @@ import io.millrace.broker.replica.lifecycle.ReplicaSlot.State;
 import io.millrace.broker.replica.repair.NetworkRepairPeers;
 import io.millrace.broker.replica.repair.RepairContext;
 import io.millrace.broker.replica.repair.RepairJob;
-import io.millrace.broker.replica.repair.ReplicaLocator;
 import io.millrace.broker.replica.repair.ReplicaSource;
 import io.millrace.broker.replica.repair.Scrubber;
 import io.millrace.protocol.message.PeerPingRequest.Symptom;
@@ -79,77 +81,36 @@ public final class ReplicaManager implements AutoCloseable {
 
   private static final int TRANSITION_THREADS = 8;
   private static final int SYNC_THREADS = 4;
-  private static final int REPAIR_THREADS = 4;
-  private static final long REPAIR_WAIT_MILLIS = 500;
-  private static final long REPAIR_RETRY_MILLIS = 3000;
-  private static final long SCRUB_CHECK_MILLIS = 10_000;
-
-  /** A disk operation that takes longer than this counts as hung. */
-  private static final long DISK_HUNG_NANOS = TimeUnit.SECONDS.toNanos(5);
-
-  private static final long DISK_STALL_NANOS = TimeUnit.MILLISECONDS.toNanos(500);
 
   private final RaftContext context;
   private final HardStateStore hardState;
-  private final RepairContext repairContext;
   private final Map<String, ReplicaSlot> slots = new ConcurrentHashMap<>();
   private final ScheduledExecutorService transitions;
   private final ScheduledExecutorService syncs;
-  private final ScheduledExecutorService repairs;
   private final ElectionDriver elections;
   private final LogFlusher flusher;
-  private final Scrubber scrubber;
-  private final Timer fsyncs;
-  private final FsyncMonitor fsyncMonitor = new FsyncMonitor(Platform.current()::nanoTime);
-  private final ControlLoop scrubLoop;
+  private final Repairs repairs;
+  private final DiskMonitor disk;
   private volatile boolean closed;
 
-  public ReplicaManager(RaftContext context, ReplicaLocator locator, MeterRegistry meters) {
+  public ReplicaManager(RaftContext context, MeterRegistry meters) {
     this.context = context;
     this.hardState = context.hardState();
-    fsyncs = Meters.timer(meters, "millrace.fsync.duration", "Time to fsync a log");
-    RaftSettings settings = context.settings();
-    DiskSpace diskSpace = context.diskSpace();
-    repairContext =
-        new RepairContext(
-            context.disk(),
-            hardState,
-            diskSpace,
-            RateThrottler.ofSystem(settings.resyncBytesPerSecond()),
-            context.cacheLost(),
-            locator);
     transitions = context.executors().newScheduler("replicas", TRANSITION_THREADS);
     syncs = context.executors().newBackgroundScheduler("log-sync", SYNC_THREADS);
-    repairs = context.executors().newBackgroundScheduler("repair", REPAIR_THREADS);
     elections =
         new ElectionDriver(
             () -> allRunning().stream().map(Replica::electionPolicy).toList(),
             context.executors().newBackgroundScheduler("elections", 1),
             context.scheduler()::nowMillis);
     flusher = new LogFlusher(hardState, this::allRunning, syncs);
-    scrubber =
-        new Scrubber(
-            context.disk(),
-            hardState,
-            RateThrottler.ofSystem(Math.max(1, settings.scrubBytesPerSecond())),
-            settings.scrubIntervalMillis(),
-            context.network().clock()::clusterMillis);
-    scrubLoop = new ControlLoop(context.executors(), "scrub", this::scrub);
-    if (settings.scrubBytesPerSecond() > 0) {
-      scrubLoop.start();
-    }
-
-    // Pings carry the disk status. Send one as soon as it changes, so that leaders react quickly.
-    PeerSymptoms symptoms = context.network().symptoms();
-    symptoms.reportWhile(Symptom.LOW_DISK, () -> diskSpace.level() != DiskSpace.Level.NORMAL);
-    symptoms.reportWhile(Symptom.HUNG_DISK, this::isDiskHung);
-    symptoms.reportWhile(Symptom.SLOW_DISK, this::isDiskSlow);
-    diskSpace.onChange(context.network()::pingNow);
+    repairs = new Repairs(context, this::allRunning);
+    disk = new DiskMonitor(context, this::allRunning, meters);
   }
 
   /** Starts a replica asynchronously. Does nothing if its group has already been started. */
-  void start(ReplicaSpec spec, StateMachineFactory factory) {
-    ReplicaSlot slot = new ReplicaSlot(spec, factory);
+  void start(ReplicaSpec spec, StateMachineFactory factory, GroupMetadata metadata) {
+    ReplicaSlot slot = new ReplicaSlot(spec, factory, metadata);
     if (!closed && addSlot(slot)) {
       transition(slot, State.STARTING, 0, () -> startReplica(slot));
     }
@@ -157,7 +118,7 @@ public final class ReplicaManager implements AutoCloseable {
 
   /** Adds a placeholder that reports why a replica is not started. */
   void markNotStarted(ReplicaSpec spec, String reason) {
-    ReplicaSlot slot = new ReplicaSlot(spec, null);
+    ReplicaSlot slot = new ReplicaSlot(spec, null, null);
     slot.state = State.OFFLINE;
     slot.reason = reason;
     addSlot(slot);
@@ -192,10 +153,10 @@ public final class ReplicaManager implements AutoCloseable {
   }
 
   /** Quarantines a stopped replica's files, so that it next starts as a new member of its group. */
-  void resetToJoining(ReplicaSpec spec, StateMachineFactory factory) throws IOException {
-    newRepair(spec, factory)
-        .discardLog(
-            StoredHealth.STORED_JOINING, "joining the group; the log has not been copied yet");
+  void resetToJoining(ReplicaSpec spec, StateMachineFactory factory, GroupMetadata metadata)
+      throws IOException {
+    hardState.damage(spec.groupId()).joining("joining the group; the log has not been copied yet");
+    newRepair(new ReplicaSlot(spec, factory, metadata)).discardLog();
   }
 
   /**
@@ -215,10 +176,12 @@ public final class ReplicaManager implements AutoCloseable {
         throw new IOException("a replica in state " + slot.state + " cannot be rebuilt");
       }
       String reason = "rebuilt by command";
-      markForRebuild(slot, reason);
+      Damage damage = hardState.damage(slot.spec.groupId());
+      damage.rebuilding(reason);
       closeFiles(slot);
       try {
-        newRepair(slot.spec, slot.factory()).discardLog(StoredHealth.STORED_NO_VOTE, reason);
+        damage.lostEntries(reason); // The repair that was just cancelled may have ended first.
+        newRepair(slot).discardLog();
       } finally {
         restartOrRepair(slot);
       }
@@ -227,65 +190,19 @@ public final class ReplicaManager implements AutoCloseable {
     }
   }
 
-  /** Persists the rebuild request. If that fails, a healthy replica stays healthy and running. */
-  private void markForRebuild(ReplicaSlot slot, String reason) throws IOException {
-    boolean wasHealthy = stateOf(slot).isHealthy();
-    try {
-      hardState.saveHealth(slot.spec.groupId(), StoredHealth.STORED_NO_VOTE, reason);
-    } catch (IOException e) {
-      if (wasHealthy) {
-        // Otherwise the store would keep retrying, as it does for real faults.
-        hardState.saveHealth(slot.spec.groupId(), StoredHealth.STORED_OK, "");
-      }
-      throw e;
-    }
-  }
-
-  /**
-   * Switches a running replica to its topic's fsync policy, if it has another. Blocks on disk I/O.
-   *
-   * <p>Whenever the power fails, the hard state must say whether acknowledged entries may be lost.
-   * So it is marked before the first entry skips its fsync, and cleared only after the last one has
-   * been fsynced.
-   */
+  /** Switches a running replica to its topic's fsync policy, if it has another. Blocks on I/O. */
   void setFsync(Replica replica, LogConfig wanted) throws IOException {
-    PartitionLog log = replica.log();
-    String raftGroup = replica.spec().groupId();
-    boolean acksBeforeFsync = wanted.fsync() != FsyncPolicy.ALWAYS;
-    if (log.config().fsync() == wanted.fsync()
-        && log.config().fsyncIntervalMillis() == wanted.fsyncIntervalMillis()
-        && hardState.state(raftGroup).acksBeforeFsync(acksBeforeFsync) == acksBeforeFsync) {
-      return;
-    }
     ReplicaSlot slot = slots.get(replica.spec().name());
-    if (slot == null) {
+    if (slot == null || flusher.hasPolicy(replica, wanted)) {
       return;
     }
     Platform.current().lock(slot.lock);
     try {
-      if (slot.replica != replica) {
-        return; // It has stopped. The next check switches its successor.
-      }
-      if (acksBeforeFsync) {
-        hardState.saveAcksBeforeFsync(raftGroup, true);
-        log.setFsync(wanted.fsync(), wanted.fsyncIntervalMillis());
-        flusher.started(replica);
-      } else {
-        log.setFsync(FsyncPolicy.ALWAYS, 0);
-        syncOrFail(replica);
-        hardState.saveAcksBeforeFsync(raftGroup, false);
+      if (slot.replica == replica) { // Otherwise the next check switches its successor.
+        flusher.setPolicy(replica, wanted);
       }
     } finally {
       slot.lock.unlock();
-    }
-  }
-
-  private static void syncOrFail(Replica replica) throws IOException {
-    try {
-      replica.log().sync();
-    } catch (IOException e) {
-      replica.storageFailed(e);
-      throw e;
     }
   }
 
@@ -375,14 +292,13 @@ public final class ReplicaManager implements AutoCloseable {
 
   private Replica loadAndStart(ReplicaSlot slot) throws IOException, ReplicaNotStartedException {
     // The assignment counts too, because a group that began with one replica may have grown.
+    PartitionEntry assignment = slot.metadata().assignment();
     boolean hasPeers =
         slot.spec.initialVoters().size() > 1
-            || repairContext.locator().brokersOf(slot.spec.name()).size() > 1;
+            || (assignment != null && assignment.replicas().size() > 1);
     var loader =
         new ReplicaLoader(context.disk(), hardState, slot.spec, context.cacheLost(), hasPeers);
-    var listener =
-        new ReplicaLogListener(hardState, slot.spec, slot.factory()::segmentClosed, this::synced);
-    ReplicaFiles files = loader.load(listener, context.cacheLost() && !slot.powerLossHandled);
+    ReplicaFiles files = loader.load(listenerOf(slot), context.cacheLost() && !slot.powerLossHandled);
     Consumer<String> onFailure =
         reason -> transition(slot, State.RUNNING, 0, () -> replicaFailed(slot, reason));
     try {
@@ -399,43 +315,12 @@ public final class ReplicaManager implements AutoCloseable {
         TimeUnit.NANOSECONDS.toMillis(Platform.current().nanoTime() - slot.startedNanos));
     closeFiles(slot);
     try {
-      saveFailure(slot, replica, reason);
+      replica.failure().saveAfterStop(context.disk(), replica.log(), reason);
     } catch (IOException e) {
       // The store keeps the change in memory, where ReplicaLoader will find it.
       LOG.error("{}: failed to persist the replica's failure", slot.spec.displayName(), e);
     }
     restartOrRepair(slot);
-  }
-
-  /** Records whether a stopped replica must truncate its log, and whether it must resync. */
-  private void saveFailure(ReplicaSlot slot, Replica replica, String reason) throws IOException {
-    PartitionLog log = replica.log();
-    // With fsync=always, nothing after the recovery point was acknowledged, so any log failure can
-    // be handled by truncating there. With other policies that could lose acknowledged entries.
-    // They truncate only after a failed fsync, and the replica must then resync.
-    boolean syncsBeforeAck = slot.spec.syncsBeforeAck(stateOf(slot));
-    boolean truncates = syncsBeforeAck ? log.failed() : log.durabilityUnknown();
-    boolean resyncs =
-        (truncates && !syncsBeforeAck) || (replica.failure().isTooFarBehind() && !log.failed());
-    if (resyncs && stateOf(slot).isHealthy()) {
-      hardState.saveNeedsResync(
-          slot.spec.groupId(),
-          reason,
-          lastEntry(slot, log),
-          truncates ? log.recoveryPoint() : null);
-    } else if (truncates) {
-      hardState.saveSyncFailure(slot.spec.groupId(), log.recoveryPoint());
-    }
-  }
-
-  private @Nullable LastEntry lastEntry(ReplicaSlot slot, PartitionLog log) {
-    try {
-      long term = ReplicaSource.lastTerm(context.disk(), log);
-      return LastEntry.newBuilder().setIndex(log.lastIndex()).setTerm(term).build();
-    } catch (IOException e) {
-      LOG.error("{}: failed to read the end of the log", slot.spec.displayName(), e);
-      return null;
-    }
   }
 
   private void restartOrRepair(ReplicaSlot slot) {
@@ -461,33 +346,22 @@ public final class ReplicaManager implements AutoCloseable {
     }
     slot.reason = state.reason();
     slot.powerLossHandled = true;
-    slot.repair = newRepair(slot.spec, slot.factory());
+    RepairJob job = newRepair(slot);
+    slot.repair = job;
     slot.state = State.REPAIRING;
-    scheduleRepair(slot, slot.repair, 0);
+    // The job runs without the slot's lock, so that a long repair can be cancelled.
+    repairs.start(
+        slot.spec.displayName(),
+        job,
+        () -> transition(slot, State.REPAIRING, 0, () -> repairCompleted(slot, job)));
   }
 
-  private RepairJob newRepair(ReplicaSpec spec, StateMachineFactory factory) {
-    var listener = new ReplicaLogListener(hardState, spec, factory::segmentClosed, this::synced);
-    // A long copy is normal for a new replica, and does not show that this broker is slow.
-    boolean joining = hardState.state(spec.groupId()).isJoining();
-    Runnable onFetch = joining ? () -> {} : context.network().lag().newRepair();
-    var peers = new NetworkRepairPeers(new PeerClient(context.network()), onFetch);
-    return new RepairJob(repairContext, spec, listener, peers);
+  private RepairJob newRepair(ReplicaSlot slot) {
+    return repairs.newJob(slot.spec, listenerOf(slot), slot.metadata());
   }
 
-  private void scheduleRepair(ReplicaSlot slot, RepairJob job, long delayMillis) {
-    repairs.schedule(() -> attemptRepair(slot, job), delayMillis, TimeUnit.MILLISECONDS);
-  }
-
-  /** Runs without the slot's lock, so that a long repair can be cancelled. */
-  private void attemptRepair(ReplicaSlot slot, RepairJob job) {
-    switch (job.attempt()) {
-      case DONE -> transition(slot, State.REPAIRING, 0, () -> repairCompleted(slot, job));
-      case CONTINUE -> scheduleRepair(slot, job, 0);
-      case WAIT -> scheduleRepair(slot, job, REPAIR_WAIT_MILLIS);
-      case FAILED -> scheduleRepair(slot, job, REPAIR_RETRY_MILLIS);
-      case ABORTED -> LOG.info("{}: repair aborted", slot.spec.displayName());
-    }
+  private ReplicaLogListener listenerOf(ReplicaSlot slot) {
+    return new ReplicaLogListener(hardState, slot.spec, slot.factory()::segmentClosed, disk::synced);
   }
 
   private void repairCompleted(ReplicaSlot slot, RepairJob job) {
@@ -536,14 +410,6 @@ public final class ReplicaManager implements AutoCloseable {
     }
   }
 
-  private long scrub() {
-    scrubber.scrubDueLogs(
-        allRunning().stream()
-            .map(each -> new Scrubber.Target(each.spec(), each.log(), each::storageFailed))
-            .toList());
-    return Math.min(SCRUB_CHECK_MILLIS, context.settings().scrubIntervalMillis());
-  }
-
   private HardState stateOf(ReplicaSlot slot) {
     return hardState.state(slot.spec.groupId());
   }
@@ -586,45 +452,11 @@ public final class ReplicaManager implements AutoCloseable {
   }
 
   public Scrubber scrubber() {
-    return scrubber;
+    return repairs.scrubber;
   }
 
-  /**
-   * Returns whether any replica has been blocked on the disk for several seconds, or {@link
-   * #isDiskAboutToStallWrites}.
-   */
-  public boolean isDiskHung() {
-    return anyStalled(
-        replica ->
-            replica.hasWriteBacklog()
-                || replica.log().pendingIo().longestNanos() > DISK_HUNG_NANOS);
-  }
-
-  private void synced(long nanos) {
-    fsyncs.record(nanos, TimeUnit.NANOSECONDS);
-    fsyncMonitor.record(nanos);
-  }
-
-  /** See {@link FsyncMonitor}. */
-  public boolean isDiskSlow() {
-    return fsyncMonitor.isSlow();
-  }
-
-  /** Returns whether a busy leader is blocked on the disk while its followers keep committing. */
-  boolean isDiskAboutToStallWrites() {
-    return anyStalled(Replica::hasWriteBacklog);
-  }
-
-  private boolean anyStalled(Predicate<Replica> condition) {
-    for (ReplicaSlot slot : slots.values()) {
-      Replica replica = slot.replica;
-      if (replica != null
-          && replica.log().pendingIo().longestNanos() > DISK_STALL_NANOS
-          && condition.test(replica)) {
-        return true;
-      }
-    }
-    return false;
+  public DiskMonitor disk() {
+    return disk;
   }
 
   /** Counts the replicas that are not running, for example because they are being repaired. */
@@ -682,11 +514,10 @@ public final class ReplicaManager implements AutoCloseable {
   public void close() {
     closed = true;
     syncs.shutdown();
-    repairs.shutdown();
-    scrubber.stop();
+    repairs.stop();
     elections.close();
     slots.values().stream().map(this::stopAsync).toList().forEach(Platform.current()::join);
-    scrubLoop.close();
+    repairs.close();
     transitions.shutdown();
   }
 

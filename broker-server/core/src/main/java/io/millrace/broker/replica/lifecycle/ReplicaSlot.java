@@ -1,5 +1,6 @@
 package io.millrace.broker.replica.lifecycle;
 
+import io.millrace.broker.replica.repair.GroupMetadata;
 import static java.util.Objects.requireNonNull;
 
 import io.millrace.broker.common.Backoff;
@@ -36,6 +37,9 @@ final class ReplicaSlot {
   /** Null for a placeholder, which only reports why a replica was not started. */
   private final @Nullable StateMachineFactory factory;
 
+  /** Null for a placeholder. */
+  private final @Nullable GroupMetadata metadata;
+
   final Backoff restartBackoff = new Backoff(MIN_RESTART_DELAY_MILLIS, MAX_RESTART_DELAY_MILLIS);
 
   volatile State state = State.STARTING;
@@ -63,9 +67,10 @@ final class ReplicaSlot {
 
   long startedNanos;
 
-  ReplicaSlot(ReplicaSpec spec, @Nullable StateMachineFactory factory) {
+  ReplicaSlot(ReplicaSpec spec, @Nullable StateMachineFactory factory, @Nullable GroupMetadata metadata) {
     this.spec = spec;
     this.factory = factory;
+    this.metadata = metadata;
   }
 
   boolean isPlaceholder() {
@@ -75,6 +80,10 @@ final class ReplicaSlot {
   /** Returns the factory of a slot that is not a placeholder. A placeholder never starts. */
   StateMachineFactory factory() {
     return requireNonNull(factory);
+  }
+
+  GroupMetadata metadata() {
+    return requireNonNull(metadata);
   }
 
   /** Resets the backoff if the replica ran long enough for its failure to count as a new one. */

@@ -1,5 +1,6 @@
 package io.millrace.broker.replica.repair;
 
+import io.millrace.broker.peer.PeerNetwork;
 import static java.util.Objects.requireNonNull;
 
 import com.google.protobuf.ByteString;
@@ -41,14 +42,16 @@ public final class NetworkRepairPeers implements RepairPeers {
 
   private static final long STATE_TIMEOUT_MILLIS = 3000;
 
+  private final PeerNetwork network;
   private final PeerClient client;
   private final Runnable onFetch;
   private volatile CompletableFuture<?> inFlight = new CompletableFuture<>();
   private volatile boolean cancelled;
 
   /** {@code onFetch} runs before each request for entries. */
-  public NetworkRepairPeers(PeerClient client, Runnable onFetch) {
-    this.client = client;
+  public NetworkRepairPeers(PeerNetwork network, Runnable onFetch) {
+    this.network = network;
+    this.client = new PeerClient(network);
     this.onFetch = onFetch;
   }
 
@@ -86,6 +89,11 @@ public final class NetworkRepairPeers implements RepairPeers {
     }
     return CompletableFuture.allOf(calls.toArray(CompletableFuture<?>[]::new))
         .thenApply(done -> states);
+  }
+
+  @Override
+  public Collection<Integer> connected() {
+    return network.connectedPeers();
   }
 
   @Override

@@ -1,5 +1,10 @@
 package io.millrace.broker.replica.repair;
 
+import io.millrace.broker.cluster.message.LogReport;
+import io.millrace.broker.cluster.message.LogReport.Condition;
+import io.millrace.broker.cluster.metadata.state.MetadataImages;
+import io.millrace.broker.raft.RaftMember;
+import io.millrace.broker.raft.storage.LogEnd;
 import io.millrace.broker.log.segment.EpochTable;
 import io.millrace.broker.log.segment.EpochTable.Epoch;
 import io.millrace.protocol.message.CompactedInfo;
@@ -16,12 +21,12 @@ import java.util.List;
  * @param term the latest term the replica has seen
  * @param leader whether it is the leader and has applied an entry of its term
  * @param firstOffset offset of the first record at or after {@code firstIndex}
- * @param lastIndex index of the last entry; on a leader, including entries not yet written
+ * @param lastIndex index of the last entry, including entries not yet written
  * @param lastTerm term of the last written entry, or 0
  * @param corrupt the unreadable ranges in ascending order
  * @param joining whether the replica is new and not yet a member
  * @param logEndOffset the offset after the last readable record
- * @param needsEveryVoter whether its latest configuration has only one or two voters, old or new
+ * @param generation see {@link RaftMember}
  */
 record PeerLog(
     int broker,
@@ -39,7 +44,7 @@ record PeerLog(
     boolean joining,
     long logEndOffset,
     CompactedInfo compacted,
-    boolean needsEveryVoter) {
+    int generation) {
 
   static PeerLog of(int broker, ReplicaStateResponse response) {
     return new PeerLog(
@@ -61,7 +66,7 @@ record PeerLog(
         response.getJoins(),
         response.getLogEndOffset(),
         response.getCompacted(),
-        response.getNeedsEveryVoter());
+        response.getPresent() ? RaftMember.parse(response.getReplica()).generation() : 0);
   }
 
   /**
@@ -79,13 +84,28 @@ record PeerLog(
     return compacted.getStartOffset() < offset && offset <= compacted.getEndOffset();
   }
 
-  /** Returns whether this log ends with the given entry, or is newer. */
-  boolean isAsUpToDateAs(long otherLastTerm, long otherLastIndex) {
-    return isNewerThan(otherLastTerm, otherLastIndex - 1);
+  LogEnd end() {
+    return new LogEnd(lastTerm, lastIndex);
   }
 
-  /** Returns whether this log is more up to date than another (Raft section 5.4.1). */
-  boolean isNewerThan(long otherLastTerm, long otherLastIndex) {
-    return lastTerm != otherLastTerm ? lastTerm > otherLastTerm : lastIndex > otherLastIndex;
+  LogReport toReport() {
+    return LogReport.newBuilder()
+        .setReplica(MetadataImages.nameOf(new RaftMember(broker, generation)))
+        .setCondition(condition())
+        .setLastTerm(lastTerm)
+        .setLastIndex(lastIndex)
+        .setNextOffset(logEndOffset)
+        .build();
+  }
+
+  private Condition condition() {
+    if (voting) {
+      return Condition.VOTING;
+    } else if (joining) {
+      return Condition.JOINING;
+    } else if (intact) {
+      return Condition.LOST_UNSYNCED;
+    }
+    return corrupt.isEmpty() ? Condition.LOST_PROMISED : Condition.UNREADABLE;
   }
 }

@@ -38,12 +38,11 @@ import org.slf4j.LoggerFactory;
  * The repair strategy for corruption inside a log: fetch only the unreadable ranges and rebuild
  * their segment.
  *
- * <p>This needs neither a leader nor a quorum. A readable entry after the corruption serves as a
- * witness: any peer that has it, with the same term, has identical earlier entries (Log Matching,
- * Raft section 5.3). The repaired log equals the original, so the replica may vote immediately.
+ * <p>This needs neither a leader nor a quorum; see {@link GapFetcher}. The repaired log equals the
+ * original, so its own end is the replica's floor.
  *
  * <p>If no peer qualifies, the repair falls back to a {@link Resync} from the leader. Without a
- * leader, it waits until an operator accepts the loss and then salvages the rest of the log.
+ * leader, it waits until an operator permits a {@link Salvage}.
  */
 final class RangeRepair {
 
@@ -82,11 +81,9 @@ final class RangeRepair {
       corruptIndex = state.corruptIndex();
       corruptLog = CorruptLog.scan(target.inspector, corruptIndex);
     }
-    Set<Integer> brokers = target.otherBrokers();
-    List<PeerLog> peers = target.queryPeers(brokers);
+    List<PeerLog> peers = target.queryPeers();
     if (isCompactedOnPeer(peers)) {
-      close();
-      target.saveHealth(StoredHealth.STORED_SUSPECT, state.reason());
+      reopen();
       return Outcome.CONTINUE;
     }
     Plan segment = inspect(peers);
@@ -101,11 +98,11 @@ final class RangeRepair {
         segment.gaps() + " cannot be read, and no reachable replica has a matching copy";
     // If filling the gaps fails verification, fetch all entries of the segment.
     for (Plan plan : List.of(segment, SegmentRepair.refetchAll(segment))) {
-      if (plan.isRepairable() && firstGapWithoutSource(plan, peers) == null) {
+      if (plan.isRepairable() && GapFetcher.firstGapWithoutSource(plan, peers) == null) {
         if (!checkDiskSpace(plan)) {
           return Outcome.WAIT;
         }
-        if (segments.rebuild(plan, new GapFetcher(plan, peers)) instanceof Failure error) {
+        if (segments.rebuild(plan, new GapFetcher(target, plan, peers)) instanceof Failure error) {
           reason += " (" + error.message() + ")";
         } else {
           Probe.mark(Mark.RANGE_REPAIR);
@@ -118,10 +115,11 @@ final class RangeRepair {
       long last = segment.nextIndex() - 1;
       return unrepairable("the data after entry " + last + " cannot be read", segment, peers);
     }
-    String unreachable = ResyncPlanner.unreachable(brokers, peers);
+    Set<Integer> unreachable = target.otherBrokers();
+    peers.forEach(peer -> unreachable.remove(peer.broker()));
     if (!unreachable.isEmpty() && !peersLost && !hasLeader(peers)) {
       // Wait even if loss is permitted: these brokers may have the entries.
-      return waitFor("waiting: " + reason + "; no response from broker " + unreachable);
+      return target.waitFor("waiting: " + reason + "; no response from broker " + unreachable);
     }
     return unrepairable(reason, segment, peers);
   }
@@ -155,29 +153,12 @@ final class RangeRepair {
     return hasHeader(segment) ? segment : null;
   }
 
-  private static boolean hasHeader(@Nullable Plan segment) {
+  static boolean hasHeader(@Nullable Plan segment) {
     return segment != null && segment.header() != null;
   }
 
   private static boolean hasLeader(List<PeerLog> peers) {
     return peers.stream().anyMatch(peer -> peer.present() && peer.leader());
-  }
-
-  /** Returns a peer that has the segment's witness entry and can read the gap. */
-  private static Optional<PeerLog> sourceOf(Gap gap, Plan segment, List<PeerLog> peers) {
-    long witness = segment.witnessIndex();
-    return peers.stream()
-        .filter(peer -> witness != 0 && peer.present() && peer.canRead(witness, witness + 1))
-        .filter(peer -> peer.terms().termAt(witness) == segment.witnessTerm())
-        .filter(peer -> peer.canRead(gap.firstIndex(), gap.nextIndex()))
-        .findFirst();
-  }
-
-  private static @Nullable Gap firstGapWithoutSource(Plan segment, List<PeerLog> peers) {
-    return segment.gaps().stream()
-        .filter(gap -> sourceOf(gap, segment, peers).isEmpty())
-        .findFirst()
-        .orElse(null);
   }
 
   /** Checks that a second copy of the segment fits without making the disk critically full. */
@@ -197,7 +178,7 @@ final class RangeRepair {
     for (long firstIndex : segments.segments()) {
       Plan segment = segments.plan(firstIndex);
       if (segment == null || !segment.isIntact()) {
-        target.saveCorruption(firstIndex, target.state().reason());
+        target.damage().corrupt(firstIndex, target.state().reason());
         return Outcome.CONTINUE;
       }
     }
@@ -213,27 +194,23 @@ final class RangeRepair {
       if (e.firstIndex() == corruptIndex) {
         return fallBackToResync(reason);
       }
-      target.saveCorruption(e.firstIndex(), reason);
+      target.damage().corrupt(e.firstIndex(), reason);
       return Outcome.CONTINUE;
     }
     if (target.log().recovery().truncatedAfterSyncFailure()
         && !target.spec.syncsBeforeAck(target.state())) {
-      target.saveHealth(StoredHealth.STORED_SUSPECT, "an fsync failed and the log was truncated");
+      target.damage().lostTail("an fsync failed and the log was truncated");
       return Outcome.CONTINUE;
     }
+    target.damage().lostTail(target.state().reason(), target.end(), null);
     return Outcome.DONE;
   }
 
   private Outcome fallBackToResync(String reason) throws IOException {
     close();
     LOG.warn("{}: cannot repair in place, resyncing instead: {}", name, reason);
-    target.saveHealth(StoredHealth.STORED_NO_VOTE, reason);
+    target.damage().lostEntries(reason);
     return Outcome.CONTINUE;
-  }
-
-  private Outcome waitFor(String step) {
-    target.report(step);
-    return Outcome.WAIT;
   }
 
   private Outcome unrepairable(String reason, @Nullable Plan segment, List<PeerLog> peers)
@@ -241,144 +218,22 @@ final class RangeRepair {
     if (hasLeader(peers)) {
       return fallBackToResync(reason);
     }
-    if (target.state().lossPermitted()) {
-      Gap lost = firstLost(segment, peers);
-      if (!isPrefixUsable(lost)) {
-        return discardPrefix(lost);
-      }
-      if (lost != null) {
-        return discardSuffix(lost, peers);
-      }
+    Outcome salvaged = target.state().lossPermitted() ? salvage(peers).attempt(segment) : null;
+    if (salvaged != null) {
+      return salvaged;
     }
-    return waitFor("waiting for a leader or an operator: " + reason);
+    return target.waitFor("waiting for a leader or an operator: " + reason);
   }
 
-  /** Returns the first range that no peer can supply, or null. An empty range is a corrupt tail. */
-  private static @Nullable Gap firstLost(@Nullable Plan segment, List<PeerLog> peers) {
-    if (segment == null) {
-      return null;
-    }
-    if (segment.gaps().isEmpty() && !segment.isIntact()) {
-      long index = segment.nextIndex();
-      return new Gap(index, index, segment.nextOffset(), segment.nextOffset());
-    }
-    return firstGapWithoutSource(segment, peers);
-  }
-
-  /**
-   * Returns whether the state machine can be restored from the entries before the lost range. That
-   * requires a log that starts at index 1, or a checkpoint before the range. The log also cannot
-   * end inside the compacted file.
-   */
-  private boolean isPrefixUsable(@Nullable Gap lost) throws IOException {
-    if (lost == null) {
-      return hasHeader(segments.plan(corruptIndex));
-    }
-    long first = segments.segments().get(0);
-    List<Checkpoint> checkpoints = target.checkpoints().checkpoints();
-    return lost.firstIndex() > first
-        && lost.firstOffset() >= target.compactedEnd()
-        && (first == 1 || checkpoints.stream().anyMatch(c -> c.getIndex() < lost.firstIndex()));
-  }
-
-  /** Ends the log before the lost range. Safe to repeat after a crash. */
-  private Outcome discardSuffix(Gap lost, List<PeerLog> peers)
-      throws IOException, InterruptedException {
-    if (!target.checkPermittedEnd(lost.firstOffset())) {
-      return Outcome.WAIT;
-    }
-    close();
-    LOG.warn("{}: salvage is discarding entries from index {}", name, lost.firstIndex());
-    NavigableSet<Long> firstIndexes = new TreeSet<>(segments.segments());
-    Long nextSegment = firstIndexes.ceiling(lost.firstIndex());
-    if (nextSegment != null) {
-      target.salvage.quarantineFrom(nextSegment);
-    }
-    if (!firstIndexes.contains(lost.firstIndex())
-        && truncateSegment(lost, peers) instanceof Failure error) {
-      return waitFor("cannot be salvaged: " + error.message());
-    }
-    target.checkpoints().quarantineAbove(lost.firstIndex() - 1);
-    target.saveHealth(
-        StoredHealth.STORED_NO_VOTE,
-        "an operator discarded the records from offset " + lost.firstOffset());
-    return Outcome.CONTINUE;
-  }
-
-  /** Rebuilds a segment up to the lost range. */
-  private Status truncateSegment(Gap lost, List<PeerLog> peers)
-      throws IOException, InterruptedException {
-    boolean corruptTail = lost.firstIndex() == lost.nextIndex();
-    Plan segment = segments.plan(corruptTail ? lost.firstIndex() - 1 : lost.firstIndex());
-    if (segment == null || segment.header() == null) {
-      return Failure.rejected("the segment of entry " + lost.firstIndex() + " is missing");
-    }
-    Plan kept = SegmentRepair.endingBefore(segment, lost);
-    return firstGapWithoutSource(kept, peers) != null
-        ? Failure.rejected("no reachable replica has " + kept.gaps())
-        : segments.rebuild(kept, new GapFetcher(kept, peers));
-  }
-
-  /** Starts the log after the corruption, as retention would. The tail is unchanged. */
-  private Outcome discardPrefix(@Nullable Gap lost) throws IOException {
-    SegmentName start = firstSegmentAfterCorruption();
-    if (start == null) {
-      return waitFor("cannot be salvaged: no checkpoint is usable; use `topic delete`");
-    }
-    long oldStartOffset = originalStart(lost).baseOffset();
-    if (target.state().lossPermittedFrom() > oldStartOffset) {
-      String step =
-          "waiting for an operator: only records from offset %s can be kept;"
-              + " run `partition salvage --accept-loss-from %s`";
-      return waitFor(step.formatted(start.baseOffset(), oldStartOffset));
-    }
-    close();
-    LOG.warn("{}: salvage is discarding records before offset {}", name, start.baseOffset());
-    // Move the corrupt index first, so that it names an existing entry after any crash.
-    target.saveCorruption(start.firstIndex(), target.state().reason());
-    target.salvage.quarantineBefore(start);
-    return Outcome.CONTINUE;
-  }
-
-  /** Returns the next segment if a checkpoint covers all entries before it, or else null. */
-  private @Nullable SegmentName firstSegmentAfterCorruption() throws IOException {
-    long checkpoint = target.checkpoints().newestIndex();
-    return target.inspector.segments().stream()
-        .filter(each -> each.firstIndex() > corruptIndex && each.firstIndex() <= checkpoint + 1)
-        .findFirst()
-        .orElse(null);
-  }
-
-  /** Returns where the log started, including segments that are missing. */
-  private SegmentName originalStart(@Nullable Gap lost) throws IOException {
-    SegmentName first = target.inspector.segments().get(0);
-    if (target.compactedEnd() > 0) {
-      return new SegmentName(0, first.firstIndex());
-    }
-    return lost != null && lost.firstIndex() < first.firstIndex()
-        ? new SegmentName(lost.firstOffset(), lost.firstIndex())
-        : first;
-  }
-
-  /** Adds the corrupt ranges to a salvage plan and narrows the range that it keeps. */
+  /** See {@link Salvage#describe}. */
   void describeLoss(PartitionSalvageResponse.Builder plan)
       throws IOException, InterruptedException {
-    CorruptLog scanned = requireNonNull(corruptLog);
-    List<PeerLog> peers = target.queryPeers(target.otherBrokers());
-    Gap lost = firstLost(inspect(peers), peers);
-    if (!isPrefixUsable(lost)) {
-      SegmentName oldStart = originalStart(lost);
-      SegmentName newStart = firstSegmentAfterCorruption();
-      if (oldStart.firstIndex() < scanned.firstIndex()) {
-        plan.addCorrupt(ReplicaSource.toRange(requireNonNull(lost)));
-      }
-      plan.setKeptNextIndex(oldStart.firstIndex())
-          .setKeptNextOffset(oldStart.baseOffset())
-          .setKeptFromOffset(newStart == null ? 0 : newStart.baseOffset());
-    } else if (lost != null) {
-      plan.setKeptNextIndex(lost.firstIndex()).setKeptNextOffset(lost.firstOffset());
-    }
-    scanned.gaps().forEach(gap -> plan.addCorrupt(ReplicaSource.toRange(gap)));
+    List<PeerLog> peers = target.queryPeers();
+    salvage(peers).describe(inspect(peers), requireNonNull(corruptLog), plan);
+  }
+
+  private Salvage salvage(List<PeerLog> peers) {
+    return new Salvage(target, corruptIndex, peers, this::close);
   }
 
   /** Returns the readable part of the corrupt log, or null. Thread-safe. */
@@ -399,45 +254,4 @@ final class RangeRepair {
     }
   }
 
-  /** Fetches the entries of a segment's gaps, which the rebuild requests in ascending order. */
-  private final class GapFetcher implements SegmentRepair.EntrySource {
-
-    private final Plan segment;
-    private final List<PeerLog> peers;
-    private Iterator<BatchEntry> fetched = Collections.emptyIterator();
-
-    @SuppressWarnings("NullAway.Init") // Set by the first call to batch, which starts a gap.
-    private PeerLog source;
-
-    private long nextOffset;
-
-    GapFetcher(Plan segment, List<PeerLog> peers) {
-      this.segment = segment;
-      this.peers = peers;
-    }
-
-    @Override
-    public ByteBuffer batch(long index) throws IOException, InterruptedException {
-      for (Gap gap : segment.gaps()) {
-        if (gap.firstIndex() == index) {
-          source = sourceOf(gap, segment, peers).orElseThrow();
-          nextOffset = gap.firstOffset();
-          fetched = Collections.emptyIterator();
-        }
-      }
-      if (!fetched.hasNext()) {
-        long previousTerm = index == source.firstIndex() ? 0 : source.terms().termAt(index - 1);
-        fetched = target.fetch(source, index, previousTerm, nextOffset).iterator();
-        if (!fetched.hasNext()) {
-          throw new SourceChangedException(source, "it no longer has entry " + index);
-        }
-      }
-      BatchEntry entry = fetched.next();
-      if (entry.index() != index || entry.term() != source.terms().termAt(index)) {
-        throw RepairTarget.invalidEntry(source, index, "unexpected index or term");
-      }
-      nextOffset = CopiedBatches.offsetAfter(entry.batch());
-      return entry.batch();
-    }
-  }
 }

@@ -16,5 +16,4 @@ public record RepairContext(
     HardStateStore hardState,
     DiskSpace diskSpace,
     RateThrottler throttler,
-    boolean cacheLost,
-    ReplicaLocator locator) {}
+    boolean cacheLost) {}

@@ -1,5 +1,13 @@
 package io.millrace.broker.replica.repair;
 
+import java.util.List;
+import io.millrace.broker.cluster.message.LowerFloor;
+import io.millrace.broker.cluster.message.LogReport.Condition;
+import io.millrace.broker.cluster.metadata.state.FloorDecision;
+import io.millrace.broker.cluster.metadata.state.MetadataImages;
+import io.millrace.broker.raft.storage.Damage;
+import io.millrace.broker.raft.storage.LogEnd;
+import io.millrace.broker.raft.storage.HardState;
 import static java.util.Objects.requireNonNull;
 
 import com.google.errorprone.annotations.concurrent.GuardedBy;
@@ -30,9 +38,8 @@ import org.slf4j.LoggerFactory;
  * selects the strategy: {@link RangeRepair} for corruption inside the log, otherwise {@link
  * Resync}.
  *
- * <p>A resync waits until the broker's metadata is current. A broker restarts from an old
- * checkpoint of it, in which a partition that now has three replicas may still have only this one.
- * The replica would find no log to compare with, and vote without the entries that it has lost.
+ * <p>Both only move bytes. The replica votes again when {@link Damage#mayVote} says so. If no log
+ * reaches its floor, the job asks the metadata leader to lower that; see {@link FloorDecision}.
  *
  * <p>Durability: the health becomes OK only after the log, checkpoint, term and recovery point are
  * durable. After a crash at any earlier point, the replica still cannot vote and a new job resumes
@@ -76,20 +83,19 @@ public final class RepairJob {
   private volatile boolean peersLost;
 
   public RepairJob(
-      RepairContext context, ReplicaSpec spec, LogListener listener, RepairPeers peers) {
+      RepairContext context, ReplicaSpec spec, LogListener listener, RepairPeers peers, GroupMetadata metadata) {
     this.spec = spec;
     this.hardState = context.hardState();
-    this.target = new RepairTarget(context, spec, listener, peers);
+    this.target = new RepairTarget(context, spec, listener, peers, metadata);
     this.rangeRepair = new RangeRepair(target);
     this.resync = new Resync(target);
   }
 
   /**
-   * Marks the replica unhealthy and quarantines its log and checkpoints, keeping its term and vote.
-   * Call this before any attempt.
+   * Quarantines the log and checkpoints of a replica that is marked unhealthy, keeping its term and
+   * vote. Call this before any attempt.
    */
-  public void discardLog(StoredHealth health, String reason) throws IOException {
-    target.saveHealth(health, reason);
+  public void discardLog() throws IOException {
     target.resetRecoveryPoint();
     target.checkpoints().quarantineAbove(-1);
     target.salvage.quarantineFrom(0);
@@ -102,11 +108,7 @@ public final class RepairJob {
       if (target.isCancelled()) {
         return Outcome.ABORTED;
       }
-      Outcome outcome = runStrategy();
-      if (outcome == Outcome.DONE) {
-        markHealthy();
-      }
-      return outcome;
+      return advance();
     } catch (LogFormatException e) {
       target.report(requireNonNull(e.getMessage()));
       return Outcome.ABORTED;
@@ -128,26 +130,76 @@ public final class RepairJob {
   }
 
   @GuardedBy("lock")
-  private Outcome runStrategy() throws IOException, InterruptedException {
+  private Outcome advance() throws IOException, InterruptedException {
     if (target.logIfOpen() == null) {
       target.report("inspecting the local log");
       target.segments.finishInterrupted();
       if (target.state().health() == StoredHealth.STORED_CORRUPT) {
-        return rangeRepair.attempt(peersLost);
+        Outcome outcome = rangeRepair.attempt(peersLost);
+        return outcome == Outcome.DONE ? finish(true, List.of()) : outcome;
       }
-    }
-    if (!peersLost && !target.context.locator().isCurrent(spec.name())) {
-      target.report("waiting for the metadata, which names the other replicas");
-      return Outcome.WAIT;
-    }
-    if (target.logIfOpen() == null) {
       resync.openLog();
     }
-    return peersLost ? resync.acceptLocalLog() : resync.attempt();
+    if (peersLost) {
+      target.damage().lowerFloor(target.end());
+      return finish(false, List.of());
+    }
+    List<PeerLog> peers = target.queryPeers();
+    PeerLog leader = peers.stream().filter(PeerLog::leader).findAny().orElse(null);
+    if (leader != null) {
+      // A majority has confirmed this leader since the replica stopped. So whatever the replica has
+      // acknowledged, and may still commit, is in the leader's log.
+      target.damage().lowerFloor(leader.end());
+    } else if (target.state().isJoining()) {
+      return target.waitFor("waiting for a leader to copy from");
+    }
+    return finish(resync.copyFrom(peers) || resync.isGapFree(), peers);
+  }
+
+  /** Lets the replica vote if it may, and otherwise tries to have its floor lowered. */
+  @GuardedBy("lock")
+  private Outcome finish(boolean gapFree, List<PeerLog> peers) throws IOException {
+    HardState state = target.state();
+    LogEnd end = target.end();
+    boolean accepted = gapFree || state.lossPermitted();
+    if (Damage.mayVote(end, accepted, state.floor())) {
+      if (state.lossPermitted()) {
+        resync.acceptLocalLog();
+      }
+      markHealthy(end, accepted);
+      return Outcome.DONE;
+    }
+    FloorDecision decision = target.metadata.lowerFloor(report(gapFree, peers), state.floor());
+    if (decision instanceof FloorDecision.Lower lower) {
+      Probe.mark(Mark.LOWERED_FLOOR);
+      LOG.warn("{}: no log reaches {}; {}", spec.displayName(), state.floor(), lower.notice());
+      target.damage().lowerFloor(FloorDecision.endOf(lower.best()));
+      return Outcome.CONTINUE;
+    }
+    return target.waitFor("waiting: " + ((FloorDecision.Wait) decision).reason());
+  }
+
+  private LowerFloor report(boolean gapFree, List<PeerLog> peers) throws IOException {
+    HardState state = target.state();
+    LogEnd end = target.end();
+    boolean onlyUnsynced = gapFree && !spec.syncsBeforeAck(state);
+    LowerFloor.Builder request = LowerFloor.newBuilder();
+    request
+        .getOwnBuilder()
+        .setReplica(MetadataImages.nameOf(spec.self()))
+        .setCondition(onlyUnsynced ? Condition.LOST_UNSYNCED : Condition.LOST_PROMISED)
+        .setLastTerm(end.term())
+        .setLastIndex(end.index())
+        .setNextOffset(target.log().logEndOffset());
+    peers.stream().filter(PeerLog::present).map(PeerLog::toReport).forEach(request::addPeers);
+    if (state.lossPermitted()) {
+      request.setLossPermittedFrom(state.lossPermittedFrom());
+    }
+    return request.build();
   }
 
   @GuardedBy("lock")
-  private void markHealthy() throws IOException {
+  private void markHealthy(LogEnd end, boolean gapFree) throws IOException {
     PartitionLog log = target.log();
     log.sync();
     RecoveryPoint recoveryPoint = log.recoveryPoint();
@@ -156,7 +208,7 @@ public final class RepairJob {
       throw new IOException("an fsync failed; the affected entries will be copied again");
     }
     hardState.saveRecoveryPoints(Map.of(spec.groupId(), recoveryPoint));
-    target.saveHealth(StoredHealth.STORED_OK, "");
+    target.damage().clear(end, gapFree);
     Probe.mark(Mark.REPAIR_COMPLETE);
     LOG.info("{}: repair complete, {} bytes copied", spec.displayName(), status().getCopiedBytes());
   }
@@ -201,12 +253,12 @@ public final class RepairJob {
   /** Durably permits discarding unrecoverable records at or after an offset during this repair. */
   public void permitLoss(long fromOffset) throws IOException {
     LOG.warn("{}: an operator accepted data loss from offset {}", spec.displayName(), fromOffset);
-    hardState.savePermittedLoss(spec.groupId(), fromOffset);
+    target.damage().permitLoss(fromOffset);
   }
 
   /**
-   * Treats unreachable peers as permanently lost and completes the repair with the local log, for
-   * unsafe recovery. Has no effect on a joining replica.
+   * Lowers the floor to the end of the local log. The metadata leader must have chosen this replica
+   * as the only survivor or, for the metadata group itself, an operator. Has no effect on a joining replica.
    */
   public void proceedWithoutPeers() throws IOException {
     if (target.state().isJoining()) {

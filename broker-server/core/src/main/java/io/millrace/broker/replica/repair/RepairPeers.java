@@ -22,6 +22,9 @@ interface RepairPeers {
    */
   record Entries(boolean changed, int entries, ByteBuffer batches) {}
 
+  /** Returns the brokers that this one is connected to. */
+  Collection<Integer> connected();
+
   /** Queries the brokers in parallel and returns the state of those that respond. */
   List<PeerLog> states(String raftGroup, Collection<Integer> brokers)
       throws IOException, InterruptedException;

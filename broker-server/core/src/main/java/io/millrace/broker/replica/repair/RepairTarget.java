@@ -1,5 +1,8 @@
 package io.millrace.broker.replica.repair;
 
+import io.millrace.broker.cluster.metadata.state.PartitionEntry;
+import io.millrace.broker.raft.storage.Damage;
+import io.millrace.broker.raft.storage.LogEnd;
 import static java.util.Objects.requireNonNull;
 
 import io.millrace.broker.log.BatchEntry;
@@ -53,6 +56,7 @@ final class RepairTarget {
 
   final RepairContext context;
   final ReplicaSpec spec;
+  final GroupMetadata metadata;
   final LogInspector inspector;
   final SegmentRepair segments;
   final LogSalvage salvage;
@@ -64,7 +68,8 @@ final class RepairTarget {
   private volatile ResyncStatus status = ResyncStatus.newBuilder().setStep("starting").build();
   private volatile boolean cancelled;
 
-  RepairTarget(RepairContext context, ReplicaSpec spec, LogListener listener, RepairPeers peers) {
+  RepairTarget(RepairContext context, ReplicaSpec spec, LogListener listener, RepairPeers peers, GroupMetadata metadata) {
+    this.metadata = metadata;
     this.context = context;
     this.spec = spec;
     this.listener = listener;
@@ -79,20 +84,13 @@ final class RepairTarget {
     return context.hardState().state(spec.groupId());
   }
 
-  void saveHealth(StoredHealth health, String reason) throws IOException {
-    context.hardState().saveHealth(spec.groupId(), health, reason);
+  Damage damage() {
+    return context.hardState().damage(spec.groupId());
   }
 
-  void saveCorruption(long index, String reason) throws IOException {
-    context.hardState().saveCorruption(spec.groupId(), index, reason);
-  }
-
-  /** Must precede storing an entry or checkpoint of this term, as {@link TermCheck} expects. */
-  void advanceTerm(long term) throws IOException {
-    if (state().term() < term) {
-      // The replica cannot have voted in a term that it has never seen.
-      context.hardState().saveVote(spec.groupId(), term, "");
-    }
+  /** Returns the end of the log, which must be open. */
+  LogEnd end() throws IOException {
+    return CheckpointStore.endOf(context.disk(), log());
   }
 
   CheckpointStore checkpoints() throws IOException {
@@ -185,26 +183,40 @@ final class RepairTarget {
 
   private void saveSyncFailure(RecoveryPoint point) {
     try {
-      context.hardState().saveSyncFailure(spec.groupId(), point);
+      damage().syncFailed(point);
     } catch (IOException e) {
       // The store keeps the fault in memory and retries.
       LOG.error("{}: failed to persist the fsync failure flag", spec.displayName(), e);
     }
   }
 
-  /** Returns a mutable set of the other brokers that are assigned a replica. */
+  /** Returns a mutable set of the other brokers that may have a replica. */
   Set<Integer> otherBrokers() {
-    Set<Integer> brokers = new TreeSet<>(context.locator().brokersOf(spec.name()));
-    if (brokers.isEmpty()) {
-      spec.initialVoters().forEach(peer -> brokers.add(peer.broker()));
+    Set<Integer> brokers = new TreeSet<>();
+    PartitionEntry assignment = metadata.assignment();
+    if (assignment == null) {
+      brokers.addAll(peers.connected());
+      spec.initialVoters().forEach(voter -> brokers.add(voter.broker()));
+    } else {
+      assignment.replicas().forEach(replica -> brokers.add(replica.broker()));
     }
     brokers.remove(spec.self().broker());
     return brokers;
   }
 
-  /** Returns the log state of each given broker that responds. */
-  List<PeerLog> queryPeers(Set<Integer> brokers) throws IOException, InterruptedException {
-    return peers.states(spec.name(), brokers);
+  /**
+   * Returns the log state of each other broker that responds. A retired replica is left out: after a
+   * forced recovery, it may return with later terms of a history that was given up.
+   */
+  List<PeerLog> queryPeers() throws IOException, InterruptedException {
+    PartitionEntry assignment = metadata.assignment();
+    return peers.states(spec.name(), otherBrokers()).stream()
+        .filter(
+            peer ->
+                assignment == null
+                    || !peer.present()
+                    || !assignment.isRetired(peer.broker(), peer.generation()))
+        .toList();
   }
 
   /** Returns the source's newest checkpoint, or null. */
@@ -291,6 +303,12 @@ final class RepairTarget {
     status = status.toBuilder().setStep(step).setFromBroker(0).build();
   }
 
+  /** Reports what the repair waits for. */
+  RepairJob.Outcome waitFor(String step) {
+    report(step);
+    return RepairJob.Outcome.WAIT;
+  }
+
   void reportCopying(PeerLog source, long targetIndex) {
     status =
         ResyncStatus.newBuilder()
@@ -298,18 +316,6 @@ final class RepairTarget {
             .setFromBroker(source.broker())
             .setTargetIndex(targetIndex)
             .build();
-  }
-
-  /** Returns whether the operator accepts a log that ends at this offset, and reports it if not. */
-  boolean checkPermittedEnd(long endOffset) {
-    if (endOffset >= state().lossPermittedFrom()) {
-      return true;
-    }
-    report(
-        "waiting for an operator: only records before offset "
-            + endOffset
-            + " can be kept; see `partition salvage`");
-    return false;
   }
 
   ResyncStatus status() {

@@ -1,5 +1,6 @@
 package io.millrace.broker.replica.repair;
 
+import io.millrace.broker.raft.storage.LogEnd;
 import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.millrace.broker.common.Platform;
 import io.millrace.broker.io.Disk;
@@ -63,7 +64,7 @@ public final class ReplicaSource {
    * @param voting whether the replica participates in Raft
    * @param intact whether the log is free of known gaps
    * @param leaderTerm the term in which the replica is the confirmed leader, or 0
-   * @param lastIndex index of the last entry; on a leader, including entries not yet written
+   * @param lastIndex index of the last entry, including entries not yet written
    * @param onFailure called when an entry cannot be read
    * @param onFetch called when a peer fetches data
    */
@@ -92,7 +93,7 @@ public final class ReplicaSource {
           true,
           replica.term(),
           leaderTerm,
-          leaderTerm == 0 ? replica.log().lastIndex() : replica.lastProposedIndex(),
+          replica.lastProposedIndex(),
           replica::storageFailed,
           replica.log().compacted()::markCopied);
     }
@@ -147,10 +148,13 @@ public final class ReplicaSource {
       return null;
     }
     ReadableLog log = source.log();
-    // Include unwritten proposals: the requester may have acknowledged them before it stopped.
-    long lastIndex = Math.max(source.lastIndex(), log.lastIndex());
+    LogEnd written = CheckpointStore.endOf(disk, log);
+    long lastTerm = written.term();
+    // Include unwritten entries, because the requester may have acknowledged them before it stopped.
+    // Their term is known only if it is the current one.
+    long lastIndex =
+        lastTerm == source.term() ? Math.max(source.lastIndex(), written.index()) : written.index();
     EpochTable terms = log.epochs();
-    long lastTerm = lastTerm(disk, log);
     ReplicaStateResponse.Builder state =
         ReplicaStateResponse.newBuilder()
             .setPresent(true)
@@ -158,7 +162,6 @@ public final class ReplicaSource {
             .setJoins(source.joining())
             .setMembersIndex(source.members().getIndex())
             .setMembersTerm(source.members().getTerm())
-            .setNeedsEveryVoter(needsEveryVoter(source.members()))
             .setVotes(source.voting())
             .setIntact(source.intact())
             .setTerm(source.term())
@@ -185,16 +188,6 @@ public final class ReplicaSource {
       state.setCompacted(open.compacted().info());
     }
     return state.build();
-  }
-
-  /**
-   * Returns whether no leader can be elected while any one voter is missing. That is so for one or
-   * two voters, whose majority is all of them. In a joint consensus, the old voters count too.
-   */
-  private static boolean needsEveryVoter(ConfigurationAt members) {
-    var configuration = members.getConfiguration();
-    return IntStream.of(configuration.getPeersCount(), configuration.getOldPeersCount())
-        .anyMatch(voters -> voters == 1 || voters == 2);
   }
 
   /** Reads entries after checking the preceding term, as AppendEntries does (Raft section 5.3). */
@@ -330,16 +323,6 @@ public final class ReplicaSource {
 
   private static boolean matches(long index, long term, ReadableLog log) {
     return index == log.firstIndex() - 1 || log.termAt(index) == term;
-  }
-
-  /** Returns the last entry's term, taken from the checkpoint if retention has emptied the log. */
-  public static long lastTerm(Disk disk, ReadableLog log) throws IOException {
-    long term = log.termAt(log.lastIndex());
-    if (term != 0) {
-      return term;
-    }
-    Checkpoint newest = newestCheckpoint(disk, log);
-    return newest != null && newest.getIndex() == log.lastIndex() ? newest.getTerm() : 0;
   }
 
   static EntryRange toRange(SegmentRepair.Gap gap) {

@@ -1,5 +1,6 @@
 package io.millrace.broker.replica.repair;
 
+import io.millrace.broker.raft.storage.LogEnd;
 import io.millrace.broker.common.Mark;
 import io.millrace.broker.common.Platform;
 import io.millrace.broker.common.Probe;
@@ -59,10 +60,7 @@ final class Resync {
         return;
       } catch (CorruptLogException e) {
         target.close();
-        // A joining replica has acknowledged nothing, so it has lost nothing.
-        if (!state.isJoining()) {
-          target.saveHealth(StoredHealth.STORED_NO_VOTE, "corrupt log: " + e.getMessage());
-        }
+        target.damage().lostEntries("corrupt log: " + e.getMessage());
       }
     }
     target.openIntactPrefix();
@@ -71,7 +69,7 @@ final class Resync {
 
   /** Removes the entries after a failed fsync, and those from a corrupt term on. */
   private void removeUntrustedTail() throws IOException {
-    target.context.hardState().truncateAfterSyncFailure(target.spec.groupId(), target.log());
+    target.damage().truncateAfterSyncFailure(target.log());
     if (target.otherBrokers().isEmpty()) {
       return; // No other log will be compared with this one.
     }
@@ -92,60 +90,54 @@ final class Resync {
     return state.isJoining() || state.health() == StoredHealth.STORED_SUSPECT;
   }
 
-  Outcome attempt() throws IOException, InterruptedException {
-    ResyncPlanner.LocalLog local = describeLocalLog();
-    Set<Integer> voters = target.otherBrokers();
-    List<PeerLog> peers = new ArrayList<>(target.queryPeers(voters));
-    // Joining replicas are not members yet and have acknowledged nothing.
-    peers.stream().filter(PeerLog::joining).forEach(peer -> voters.remove(peer.broker()));
-    peers.removeIf(PeerLog::joining);
+  /** Returns whether a state machine can start from the open log, of which only the tail is lost. */
+  boolean isGapFree() throws IOException {
+    return target.state().health() == StoredHealth.STORED_SUSPECT && hasStart();
+  }
 
+  private boolean hasStart() throws IOException {
+    PartitionLog log = target.log();
+    return log.firstIndex() == 1
+        || target.checkpoints().checkpoints().stream()
+            .anyMatch(checkpoint -> ReplicaSource.matches(checkpoint, log));
+  }
+
+  /**
+   * Copies the best of the peers' logs, if it reaches the floor and has something to add.
+   *
+   * @return whether the local log now has everything that the source had
+   */
+  boolean copyFrom(List<PeerLog> peers) throws IOException, InterruptedException {
     HardState state = target.state();
-    ResyncPlanner.Choice choice = ResyncPlanner.choose(local, voters, peers, state.lossPermitted());
-    PeerLog source = choice.source();
-    boolean fromLeader = source != null && source.leader();
-    if (state.isJoining() && !fromLeader) {
-      target.report("waiting for a leader to copy from");
-      return Outcome.WAIT;
+    LogEnd end = target.end();
+    LogEnd needed = state.floor();
+    if (isGapFree() && end.reaches(needed)) {
+      needed = new LogEnd(end.term(), end.index() + 1);
     }
-    if (source == null && !choice.complete()) {
-      target.report("waiting: " + choice.reason());
-      return Outcome.WAIT;
-    }
-    long endOffset = source == null ? target.log().logEndOffset() : source.logEndOffset();
-    if (state.lossPermitted() && !fromLeader && !target.checkPermittedEnd(endOffset)) {
-      return Outcome.WAIT;
-    }
+    PeerLog source = ResyncPlanner.chooseSource(peers, needed, state.lossPermitted());
     if (source != null) {
-      removeDivergentEntries(local, source);
+      removeDivergentEntries(describeLocalLog(), source);
       copyEntries(source, source.lastIndex());
     }
     copyCompacted(source, peers);
     if (source != null) {
       copyCheckpoint(source);
     }
-    return state.lossPermitted() ? acceptLocalLog() : Outcome.DONE;
+    return source != null;
   }
 
   /** Accepts the loss of all entries before and after the local log. */
-  Outcome acceptLocalLog() throws IOException {
+  void acceptLocalLog() throws IOException {
     target.checkpoints().quarantineAbove(target.log().lastIndex());
     if (target.log().firstStoredOffset() == target.log().logStartOffset()) {
       target.salvage.acceptLossBefore(target.log().firstIndex());
     }
-    return Outcome.DONE;
   }
 
-  private ResyncPlanner.LocalLog describeLocalLog() throws IOException {
+  private ResyncPlanner.LocalLog describeLocalLog() {
     PartitionLog log = target.log();
     return new ResyncPlanner.LocalLog(
-        target.spec.self().broker(),
-        isIntact(target.state()),
-        log.firstIndex(),
-        log.lastIndex(),
-        ReplicaSource.lastTerm(target.context.disk(), log),
-        log.epochs(),
-        target.state().stoppedAt());
+        isIntact(target.state()), log.firstIndex(), log.lastIndex(), log.epochs());
   }
 
   private void removeDivergentEntries(ResyncPlanner.LocalLog local, PeerLog source)
@@ -201,7 +193,8 @@ final class Resync {
       }
       List<BatchEntry> entries = fetchNext(source, log);
       unsyncedBytes += entries.stream().mapToLong(entry -> entry.batch().remaining()).sum();
-      target.advanceTerm(entries.get(entries.size() - 1).term());
+      // The term is stored before its entries, as TermCheck expects.
+      target.damage().advanceTerm(entries.get(entries.size() - 1).term());
       log.append(entries);
       if (unsyncedBytes >= WriteBack.MAX_BYTES) {
         log.sync();
@@ -210,7 +203,7 @@ final class Resync {
     }
   }
 
-  /** Fetches the next entries, waiting if the leader has proposed but not yet written them. */
+  /** Fetches the next entries, waiting if the source has not yet written them. */
   private List<BatchEntry> fetchNext(PeerLog source, PartitionLog log)
       throws IOException, InterruptedException {
     long last = log.lastIndex();
@@ -237,7 +230,7 @@ final class Resync {
     if (log.compacted().info().getEndOffset() >= start) {
       return;
     }
-    long lastTerm = ReplicaSource.lastTerm(target.context.disk(), log);
+    long lastTerm = target.end().term();
     Predicate<PeerLog> isPrefix =
         peer ->
             peer.lastTerm()
@@ -253,13 +246,13 @@ final class Resync {
 
   /**
    * Installs the source's checkpoint. If the source has none, the state machine will be rebuilt
-   * from index 1, so a local log that starts later is replaced by a copy of the source's.
+   * from index 1, so a local log that starts later and has none either is replaced by a copy of the source's.
    */
   private void copyCheckpoint(PeerLog source) throws IOException, InterruptedException {
     PartitionLog log = target.log();
     Checkpoint checkpoint = target.fetchCheckpoint(source);
     if (checkpoint == null) {
-      if (log.firstIndex() > 1) {
+      if (!hasStart()) {
         copyWholeLog(source);
       }
       return;
@@ -271,7 +264,7 @@ final class Resync {
     CheckpointStore store = target.checkpoints();
     if (store.newestIndex() < checkpoint.getIndex()) {
       log.sync();
-      target.advanceTerm(checkpoint.getTerm());
+      target.damage().advanceTerm(checkpoint.getTerm());
       store.write(checkpoint);
     }
   }

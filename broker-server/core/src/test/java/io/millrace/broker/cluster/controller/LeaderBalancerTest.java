@@ -192,4 +192,15 @@ class LeaderBalancerTest {
     waitOutPause();
     assertThat(moves).isEmpty();
   }
+
+  @Test
+  void firstLeadersOfNewTopicsDoNotPauseTheBalancing() {
+    for (int second = 0; second < 7; second++) {
+      UUID temporary = new UUID(8, second);
+      cluster.node(1).leaders.localStarted(temporary, 0, 1);
+      cluster.scheduler.advance(1000);
+      cluster.node(1).leaders.localStopped(temporary, 0);
+    }
+    assertThat(moves).hasSize(1);
+  }
 }

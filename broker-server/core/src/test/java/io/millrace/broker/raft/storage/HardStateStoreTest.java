@@ -50,21 +50,21 @@ class HardStateStoreTest {
   void stateSurvivesReopen() throws IOException {
     try (HardStateStore store = HardStateStore.open(disk, directory, EXECUTORS)) {
       store.saveVote("g1", 7, "b2:0:0");
-      store.saveHealth("g2", StoredHealth.STORED_NO_VOTE, "truncated below the recovery point");
+      store.damage("g2").lostEntries("truncated below the recovery point");
       store.saveRecoveryPoints(Map.of("g1", new RecoveryPoint(40, 1, 4096)));
       store.saveVote("g3", 1, "b1:0:0");
       store.remove("g3");
-      store.saveSyncFailure("g4", new RecoveryPoint(0, 1, 300));
-      store.saveCorruption("g4", 12, "a flipped bit");
-      store.saveSyncFailure("g5", new RecoveryPoint(7, 1, 300));
-      store.clearSyncFailure("g5");
-      store.saveCorruption("g6", 3, "a flipped bit");
-      store.savePermittedLoss("g6", 0);
-      store.saveHealth("g6", StoredHealth.STORED_NO_VOTE, "loss accepted");
-      store.saveHealth("g7", StoredHealth.STORED_NO_VOTE, "a flipped bit");
-      store.savePermittedLoss("g7", 4711);
-      store.saveHealth("g7", StoredHealth.STORED_OK, "");
-      store.savePermittedLoss("g8", 4711);
+      store.damage("g4").syncFailed(new RecoveryPoint(0, 1, 300));
+      store.damage("g4").corrupt(12, "a flipped bit");
+      store.damage("g5").syncFailed(new RecoveryPoint(7, 1, 300));
+      store.damage("g5").clearSyncFailure();
+      store.damage("g6").corrupt(3, "a flipped bit");
+      store.damage("g6").permitLoss(0);
+      store.damage("g6").lostEntries("loss accepted");
+      store.damage("g7").lostEntries("a flipped bit");
+      store.damage("g7").permitLoss(4711);
+      store.damage("g7").clear(new LogEnd(99, 1), true);
+      store.damage("g8").permitLoss(4711);
     }
     try (HardStateStore store = HardStateStore.open(disk, directory, EXECUTORS)) {
       assertThat(store.state("g1"))
@@ -94,7 +94,7 @@ class HardStateStoreTest {
   void keepsLowestSyncFailure() throws IOException {
     try (HardStateStore store = HardStateStore.open(disk, directory, EXECUTORS)) {
       for (long index : new long[] {20, 10, 30}) {
-        store.saveSyncFailure("g", new RecoveryPoint(index, 1, 0));
+        store.damage("g").syncFailed(new RecoveryPoint(index, 1, 0));
       }
       assertThat(store.state("g").syncFailedAfter()).isEqualTo(10);
     }
@@ -228,10 +228,10 @@ class HardStateStoreTest {
       store.saveVote("g", 1, "b1:0:0");
       store.saveRecoveryPoints(Map.of("g", new RecoveryPoint(90, 1, 300)));
       bad.failNextWriteTo(file -> file.endsWith(HardStateStore.FILE_A));
-      assertThatThrownBy(() -> store.saveSyncFailure("g", new RecoveryPoint(40, 1, 200)))
+      assertThatThrownBy(() -> store.damage("g").syncFailed(new RecoveryPoint(40, 1, 200)))
           .isInstanceOf(IOException.class);
       bad.failNextWriteTo(file -> file.toString().contains(HardStateStore.FILE_A));
-      assertThatThrownBy(() -> store.saveHealth("g", StoredHealth.STORED_SUSPECT, "a failed fsync"))
+      assertThatThrownBy(() -> store.damage("g").lostTail("a failed fsync"))
           .isInstanceOf(IOException.class);
       assertThat(store.state("g").health()).isEqualTo(StoredHealth.STORED_SUSPECT);
       assertThat(store.state("g").syncFailedAfter()).isEqualTo(40);
@@ -249,7 +249,7 @@ class HardStateStoreTest {
               });
       // A return to health takes effect only if it is persisted.
       bad.failNextWriteTo(file -> file.toString().contains(HardStateStore.FILE_B));
-      assertThatThrownBy(() -> store.saveHealth("g", StoredHealth.STORED_OK, ""))
+      assertThatThrownBy(() -> store.damage("g").clear(new LogEnd(99, 1), true))
           .isInstanceOf(IOException.class);
       assertThat(store.state("g").health()).isEqualTo(StoredHealth.STORED_SUSPECT);
     }
@@ -400,5 +400,25 @@ class HardStateStoreTest {
       at--;
     }
     return at;
+  }
+
+  @Test
+  void floorIsTheEndOfTheTermInWhichTheReplicaStopped() throws IOException {
+    try (HardStateStore store = HardStateStore.open(disk, directory, EXECUTORS)) {
+      store.saveVote("g", 7, "b2:0");
+      Damage damage = store.damage("g");
+      damage.lostTail("a power loss");
+      damage.advanceTerm(9);
+      damage.lowerFloor(new LogEnd(9, 50));
+    }
+    try (HardStateStore store = HardStateStore.open(disk, directory, EXECUTORS)) {
+      assertThat(store.state("g").floor()).isEqualTo(LogEnd.ofTerm(7));
+      assertThatThrownBy(() -> store.damage("g").clear(new LogEnd(7, 1000), true))
+          .hasMessageContaining("its floor is the end of term 7");
+
+      store.damage("g").clear(new LogEnd(8, 1), true);
+      store.damage("g").lostTail("another power loss");
+      assertThat(store.state("g").floor()).isEqualTo(LogEnd.ofTerm(9));
+    }
   }
 }

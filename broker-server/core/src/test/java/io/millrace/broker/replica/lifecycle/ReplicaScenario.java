@@ -273,7 +273,7 @@ final class ReplicaScenario implements KillPoints.Scenario {
       }
     }
     assertThat(log.failed()).isTrue();
-    hardState.saveSyncFailure(GROUP, log.recoveryPoint());
+    hardState.damage(GROUP).syncFailed(log.recoveryPoint());
     fsyncFailedJustNow = false;
 
     log.close();

@@ -29,6 +29,11 @@ final class LogPeers implements RepairPeers {
   }
 
   @Override
+  public Collection<Integer> connected() {
+    return sources.keySet();
+  }
+
+  @Override
   public List<PeerLog> states(String group, Collection<Integer> brokers) {
     List<PeerLog> responses = new ArrayList<>();
     for (int broker : brokers) {

@@ -1,5 +1,11 @@
 package io.millrace.broker.replica.repair;
 
+import io.millrace.broker.cluster.message.LowerFloor;
+import io.millrace.broker.cluster.metadata.state.FloorDecision;
+import io.millrace.broker.cluster.metadata.state.PartitionEntry;
+import io.millrace.broker.cluster.metadata.state.ReplicaEntry;
+import io.millrace.broker.raft.storage.LogEnd;
+import java.util.stream.IntStream;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatIOException;
 
@@ -108,8 +114,11 @@ final class RepairScenario implements KillPoints.Scenario {
   private boolean fsyncsMayFail;
   private boolean replaced;
 
-  /** False stands for a broker that has restarted from old metadata. */
-  boolean isAssignmentCurrent = true;
+  boolean hasMetadataLeader = true;
+
+  PartitionEntry assignment =
+      new PartitionEntry(
+          IntStream.of(1, LEADER, 3).mapToObj(id -> new ReplicaEntry(id, new UUID(1, id), 0, true)).toList());
 
   RepairScenario(Kind kind, long seed) {
     this.kind = kind;
@@ -177,8 +186,8 @@ final class RepairScenario implements KillPoints.Scenario {
     try (CorruptLog corrupt = inspectCorruption()) {
       lost = corrupt.gaps().get(0);
       return new LogPeers()
-          .put(LEADER, shortLog(seed + 5, lost.firstIndex() - 1, StoredHealth.STORED_NO_VOTE))
-          .put(3, shortLog(seed + 6, 2, StoredHealth.STORED_OK));
+          .put(LEADER, shortLog(LEADER, lost.firstIndex() - 1, StoredHealth.STORED_NO_VOTE))
+          .put(3, shortLog(3, 2, StoredHealth.STORED_OK));
     } catch (IOException e) {
       throw new AssertionError(e);
     }
@@ -187,15 +196,15 @@ final class RepairScenario implements KillPoints.Scenario {
   private LogPeers peersAfterPowerLoss() {
     try {
       return new LogPeers()
-          .put(LEADER, shortLog(seed + 5, ENTRIES, StoredHealth.STORED_SUSPECT))
-          .put(3, shortLog(seed + 6, 2, StoredHealth.STORED_SUSPECT));
+          .put(LEADER, shortLog(LEADER, ENTRIES, StoredHealth.STORED_SUSPECT))
+          .put(3, shortLog(3, 2, StoredHealth.STORED_SUSPECT));
     } catch (IOException e) {
       throw new AssertionError(e);
     }
   }
 
-  private ReplicaSource shortLog(long diskSeed, long last, StoredHealth health) throws IOException {
-    SimulatedDisk on = new SimulatedDisk(diskSeed);
+  private ReplicaSource shortLog(int broker, long last, StoredHealth health) throws IOException {
+    SimulatedDisk on = new SimulatedDisk(seed + 3 + broker);
     PartitionLog log = openOn(on, RecoveryHint.NONE);
     for (long index = 1; index <= last; index++) {
       log.append(List.of(entry(index, termOf(index), 0)));
@@ -204,7 +213,7 @@ final class RepairScenario implements KillPoints.Scenario {
         on,
         group ->
             new ReplicaSource.Source(
-                "",
+                new RaftMember(broker, 0).toString(),
                 false,
                 ConfigurationAt.getDefaultInstance(),
                 log,
@@ -307,6 +316,7 @@ final class RepairScenario implements KillPoints.Scenario {
     writeCheckpoints(disk, 5, 12);
     hardState = SmallHardState.open(disk, RAFT);
     hardState.saveVote(GROUP, 8, "b3:0:0");
+    hardState.saveAcksBeforeFsync(GROUP, kind == Kind.FLIPPED_TERM);
     hardState.saveRecoveryPoints(Map.of(GROUP, point));
     injectFault();
     died();
@@ -323,9 +333,9 @@ final class RepairScenario implements KillPoints.Scenario {
     switch (kind) {
       case CORRUPT, LOSS_ACCEPTED -> {
         disk.flip(segments.get(1), 700, 3);
-        hardState.saveCorruption(GROUP, indexOf(segments.get(1)), "corrupt log");
+        hardState.damage(GROUP).corrupt(indexOf(segments.get(1)), "corrupt log");
         if (kind == Kind.LOSS_ACCEPTED) {
-          hardState.savePermittedLoss(GROUP, 0); // Must survive restarts.
+          hardState.damage(GROUP).permitLoss(0); // Must survive restarts.
         }
       }
       case CORRUPT_IN_MANY_PLACES -> {
@@ -334,20 +344,20 @@ final class RepairScenario implements KillPoints.Scenario {
         disk.flip(segments.get(2), 900, 1);
         Path last = segments.get(segments.size() - 1);
         disk.flip(last, disk.content(last).length - 1, 1);
-        hardState.saveCorruption(GROUP, indexOf(segments.get(1)), "corrupt log");
+        hardState.damage(GROUP).corrupt(indexOf(segments.get(1)), "corrupt log");
       }
       case LOST -> {
         segments.forEach(disk::lose);
-        hardState.saveHealth(GROUP, StoredHealth.STORED_NO_VOTE, "no segment is left");
+        hardState.damage(GROUP).lostEntries("no segment is left");
       }
       case FIRST_SEGMENT_LOST -> {
         disk.lose(segments.get(0));
-        hardState.saveHealth(GROUP, StoredHealth.STORED_NO_VOTE, "no checkpoint can be read");
+        hardState.damage(GROUP).lostEntries("no checkpoint can be read");
       }
       case TAIL, OTHER_TAIL, FLIPPED_TERM, FAR_BEHIND ->
-          hardState.saveHealth(GROUP, StoredHealth.STORED_SUSPECT, "power");
+          hardState.damage(GROUP).lostTail("power");
 
-      case DIVERGED -> hardState.saveHealth(GROUP, StoredHealth.STORED_NO_VOTE, "divergence");
+      case DIVERGED -> hardState.damage(GROUP).lostEntries("divergence");
       case REPLACED ->
           assertThat(hardState.state(GROUP).health()).isEqualTo(StoredHealth.STORED_OK);
     }
@@ -358,6 +368,16 @@ final class RepairScenario implements KillPoints.Scenario {
     return Long.parseLong(name.substring(21, 41));
   }
 
+  /** Replaces the leader by peers that have lost power, and whose logs end at these entries. */
+  void replacePeers(long last2, long last3) throws IOException {
+    peers
+        .put(LEADER, shortLog(LEADER, last2, StoredHealth.STORED_SUSPECT))
+        .put(3, shortLog(3, last3, StoredHealth.STORED_SUSPECT));
+    try (HardStateStore open = SmallHardState.open(disk, RAFT)) {
+      open.saveAcksBeforeFsync(GROUP, true);
+    }
+  }
+
   /** Allows the log to fail without a simulated crash. */
   void letFsyncsFail() {
     fsyncsMayFail = true;
@@ -366,7 +386,7 @@ final class RepairScenario implements KillPoints.Scenario {
   /** Changes the permitted loss while the replica is stopped. */
   void permitLossFrom(long offset) throws IOException {
     try (HardStateStore open = SmallHardState.open(disk, RAFT)) {
-      open.savePermittedLoss(GROUP, offset);
+      open.damage(GROUP).permitLoss(offset);
     }
   }
 
@@ -378,7 +398,7 @@ final class RepairScenario implements KillPoints.Scenario {
   /** Marks the stopped replica as corrupt, without changing its log. */
   void reportCorruption(long index) throws IOException {
     try (HardStateStore open = SmallHardState.open(disk, RAFT)) {
-      open.saveCorruption(GROUP, index, "corrupt log");
+      open.damage(GROUP).corrupt(index, "corrupt log");
     }
   }
 
@@ -415,7 +435,8 @@ final class RepairScenario implements KillPoints.Scenario {
     hardState = SmallHardState.open(disk, RAFT);
     repair(); // Also completes a replacement that a crash interrupted.
     if (kind == Kind.REPLACED && !replaced) {
-      newJob().discardLog(StoredHealth.STORED_JOINING, "replaced");
+      hardState.damage(GROUP).joining("replaced");
+      newJob().discardLog();
       replaced = true;
       repair();
     }
@@ -428,9 +449,8 @@ final class RepairScenario implements KillPoints.Scenario {
             hardState,
             new DiskSpace(disk, DIRECTORY, DiskSpace.Limits.withLow(4)),
             RateThrottler.ofSystem(1L << 40),
-            !disk.bootId().equals(bootAtSetUp),
-            new InitialVoters());
-    return new RepairJob(context, SPEC, new RecoveryPointListener(), peers);
+            !disk.bootId().equals(bootAtSetUp));
+    return new RepairJob(context, SPEC, new RecoveryPointListener(), peers, new Metadata());
   }
 
   private void repair() throws IOException {
@@ -450,16 +470,17 @@ final class RepairScenario implements KillPoints.Scenario {
     throw new AssertionError("not repaired: " + job.status().getStep());
   }
 
-  /** Knows no assignment, so that the repair uses the initial voters. */
-  private final class InitialVoters implements ReplicaLocator {
+  private final class Metadata implements GroupMetadata {
     @Override
-    public List<Integer> brokersOf(String raftGroup) {
-      return List.of();
+    public PartitionEntry assignment() {
+      return assignment;
     }
 
     @Override
-    public boolean isCurrent(String raftGroup) {
-      return isAssignmentCurrent;
+    public FloorDecision lowerFloor(LowerFloor request, LogEnd floor) {
+      return hasMetadataLeader
+          ? FloorDecision.decide(assignment, replica -> true, request)
+          : new FloorDecision.Wait("no metadata leader");
     }
   }
 

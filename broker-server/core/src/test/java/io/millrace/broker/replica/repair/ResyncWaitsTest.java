@@ -1,5 +1,8 @@
 package io.millrace.broker.replica.repair;
 
+import io.millrace.broker.cluster.metadata.state.ReplicaEntry;
+import java.util.List;
+import java.util.UUID;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
@@ -9,13 +12,26 @@ import org.junit.jupiter.api.Test;
 class ResyncWaitsTest {
 
   @Test
-  void replicaWaitsUntilItKnowsTheCurrentReplicas() throws Exception {
+  void replicaWaitsForTheMetadataLeaderIfNoLogReachesItsFloor() throws Exception {
     var scenario = new RepairScenario(RepairScenario.Kind.TAIL, 1);
-    scenario.isAssignmentCurrent = false;
-    assertThatThrownBy(scenario::start).hasMessageContaining("waiting for the metadata");
+    scenario.replacePeers(55, 2);
+    scenario.hasMetadataLeader = false;
+    assertThatThrownBy(scenario::start).hasMessageContaining("no metadata leader");
     scenario.died();
 
-    scenario.isAssignmentCurrent = true;
+    scenario.hasMetadataLeader = true;
+    scenario.start();
+    scenario.died();
+    assertThat(scenario.storedState().isHealthy()).isTrue();
+    assertThat(scenario.storedState().recoveryPoint().index()).isEqualTo(55);
+  }
+
+  @Test
+  void entryOfALaterTermNeedsNeitherALeaderNorTheMetadata() throws Exception {
+    var scenario = new RepairScenario(RepairScenario.Kind.TAIL, 1);
+    scenario.replacePeers(60, 2);
+    scenario.hasMetadataLeader = false;
+
     scenario.start();
     scenario.check();
     scenario.died();
@@ -26,11 +42,26 @@ class ResyncWaitsTest {
     var scenario = new RepairScenario(RepairScenario.Kind.TAIL, 1);
     scenario.failFsyncOfAcknowledgedEntries();
     scenario.reportCorruption(1);
-    scenario.isAssignmentCurrent = false;
+    scenario.replacePeers(55, 2);
+    scenario.hasMetadataLeader = false;
 
-    assertThatThrownBy(scenario::start).hasMessageContaining("waiting for the metadata");
+    assertThatThrownBy(scenario::start).hasMessageContaining("no metadata leader");
     scenario.died();
     assertThat(scenario.storedState().reason()).contains("the log was truncated");
+  }
+
+  @Test
+  void survivorOfAForcedRecoveryDoesNotCopyFromARetiredReplica() throws Exception {
+    var scenario = new RepairScenario(RepairScenario.Kind.TAIL, 1);
+    scenario.replacePeers(60, 2);
+    scenario.hasMetadataLeader = false;
+    var successor = new ReplicaEntry(2, new UUID(1, 2), 1, false);
+    scenario.assignment =
+        scenario.assignment.withReplicas(List.of(scenario.assignment.onBroker(1), successor), 1);
+
+    assertThatThrownBy(scenario::start).hasMessageContaining("no metadata leader");
+    scenario.died();
+    assertThat(scenario.storedState().term()).isEqualTo(8);
   }
 
   @Test

@@ -1,7 +1,7 @@
 package io.millrace.broker.cluster.metadata.state;
 
 /**
- * Records that an operator recovered a Raft group without a majority, so acknowledged records may
+ * Records that a Raft group went on after a majority had lost entries, so acknowledged records may
  * be lost. It is shown in the cluster status until an operator clears it.
  *
  * @param index metadata index of the recovery

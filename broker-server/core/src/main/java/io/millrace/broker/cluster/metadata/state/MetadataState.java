@@ -37,7 +37,7 @@ import org.jspecify.annotations.Nullable;
  * @param parts the parts that modules keep in the metadata
  * @param metadataGroup the target membership of the metadata group, or null until an initial voter
  *     registers
- * @param losses the unsafe recoveries that have not been cleared, oldest first
+ * @param losses the accepted losses that have not been cleared, oldest first
  */
 public record MetadataState(
     long index,
@@ -55,13 +55,15 @@ public record MetadataState(
 
   /**
    * The initial feature level. A release that adds a type of log entry raises the maximum, and
-   * proposes that type only once the cluster has reached it (compare KIP-584). Nothing needs that
-   * yet.
+   * proposes that type only once the cluster has reached it (compare KIP-584).
    */
   public static final int FIRST_FEATURE_LEVEL = 1;
 
+  /** The level from which all brokers apply {@code LowerFloor}. */
+  public static final int FLOOR_FEATURE_LEVEL = 6;
+
   /** The highest level that this version supports. */
-  public static final int MAX_FEATURE_LEVEL = 5;
+  public static final int MAX_FEATURE_LEVEL = FLOOR_FEATURE_LEVEL;
 
   /** Producer id 0 means "absent" on the wire. */
   public static final long FIRST_PRODUCER_ID = 1;

@@ -108,6 +108,8 @@ public final class MetadataTransitions {
           ReassignmentTransitions.replicasLeft(state, draft, command.getReplicasLeft());
       case LOSS_ACCEPTED ->
           ReassignmentTransitions.lossAccepted(state, draft, command.getLossAccepted());
+      case LOWER_FLOOR ->
+          result.setBestLog(ReplicaTransitions.lowerFloor(state, draft, command.getLowerFloor()));
       case IMPORT_IMAGE -> ImportTransition.apply(state, draft, command.getImportImage());
       case COMMAND_NOT_SET -> state.parts().requireKnown(command); // A module applies it.
     }

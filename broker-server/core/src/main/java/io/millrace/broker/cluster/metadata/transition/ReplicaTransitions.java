@@ -1,5 +1,10 @@
 package io.millrace.broker.cluster.metadata.transition;
 
+import io.millrace.broker.cluster.message.LogReport;
+import io.millrace.broker.cluster.message.LowerFloor;
+import io.millrace.broker.cluster.metadata.state.FloorDecision;
+import io.millrace.broker.cluster.metadata.state.AcceptedLoss;
+import io.millrace.broker.cluster.metadata.state.RaftGroupId;
 import io.millrace.broker.cluster.message.ReplicaReport;
 import io.millrace.broker.cluster.metadata.state.MetadataState;
 import io.millrace.broker.cluster.metadata.state.MetadataState.Draft;
@@ -92,5 +97,22 @@ final class ReplicaTransitions {
   private static @Nullable PartitionEntry partitionOf(Draft draft, ReplicaId id) {
     TopicEntry topic = draft.topic(id.topicId());
     return topic == null ? null : topic.partition(id.partition());
+  }
+
+  /** Returns the log whose end is the new floor. The replicas of a group share one loss notice. */
+  static LogReport lowerFloor(MetadataState state, Draft draft, LowerFloor command) {
+    RaftGroupId id = state.requireRaftGroup(command.getTopicId(), command.getPartition());
+    FloorDecision decision = FloorDecision.decide(state, id, command);
+    if (decision instanceof FloorDecision.Wait wait) {
+      throw new RejectedException("%s", wait.reason());
+    }
+    var lower = (FloorDecision.Lower) decision;
+    var loss = new AcceptedLoss(draft.index, id.raftGroupName(), lower.notice());
+    if (lower.mayLose()
+        && draft.losses.stream()
+            .noneMatch(old -> old.group().equals(loss.group()) && old.text().equals(loss.text()))) {
+      draft.losses.add(loss);
+    }
+    return lower.best();
   }
 }
