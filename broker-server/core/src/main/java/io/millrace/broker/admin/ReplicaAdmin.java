@@ -1,5 +1,9 @@
 package io.millrace.broker.admin;
 
+import java.util.UUID;
+import java.util.stream.Stream;
+import io.millrace.broker.replica.ReplicaSpec;
+import io.millrace.broker.cluster.metadata.state.ReplicaEntry;
 import io.millrace.broker.cluster.MetadataService;
 import io.millrace.broker.cluster.message.MetadataCommand;
 import io.millrace.broker.cluster.message.MetadataResult;
@@ -188,7 +192,7 @@ public record ReplicaAdmin(
     }
     PartitionEntry assignment = metadata.state().raftGroup(id);
     if (assignment == null) {
-      throw rejected("broker %d does not know the members of the metadata group", brokerId);
+      assignment = firstMetadataMembers();
     }
     Map<Integer, ReplicaStateResponse> states = queryPeers(id, assignment);
     ReplicaStateResponse local = source.state(id.raftGroupName());
@@ -225,6 +229,25 @@ public record ReplicaAdmin(
         .setChosen(member.broker())
         .setText(notice)
         .build();
+  }
+
+  /** A damaged metadata replica cannot tell the members, because it has not loaded its state. */
+  private PartitionEntry firstMetadataMembers() {
+    ReplicaSpec spec =
+        replicas.views().stream()
+            .filter(view -> view.spec().name().equals(RaftGroupId.METADATA_NAME))
+            .filter(view -> view.repair() != null)
+            .map(ReplicaManager.View::spec)
+            .findAny()
+            .orElseThrow(
+                () -> rejected("broker %d does not know the members of the metadata group", brokerId));
+    var anyDirectory = new UUID(0, 1);
+    return new PartitionEntry(
+        Stream.concat(
+                Stream.of(spec.self()),
+                spec.initialVoters().stream().filter(voter -> voter.broker() != brokerId))
+            .map(each -> new ReplicaEntry(each.broker(), anyDirectory, each.generation(), true))
+            .toList());
   }
 
   /** Forces local leadership first, because the metadata group must commit its own recovery. */

@@ -1,5 +1,8 @@
 package io.millrace.cluster.membership;
 
+import io.millrace.broker.raft.storage.HardStateStore;
+import io.millrace.broker.io.LocalDisk;
+import io.millrace.broker.common.TestExecutors;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
@@ -233,6 +236,28 @@ class RecoveryIT {
         Awaitility.await().until(() -> partition(cluster, 1, "orders").soleSurvivor() == null);
         assertThat(send(client, 1)).as("offset of the next record").isEqualTo(end);
         assertThat(quarantinedFiles(cluster, 1, "orders")).isPositive();
+      }
+    }
+  }
+
+  @Test
+  void onlyMetadataReplicaThatIsDamagedAtStartupWaitsForTheOperator() throws Exception {
+    try (ClusterFixture cluster = ClusterFixture.builder().brokers(1).topic("orders", 1).start()) {
+      cluster.stop(1);
+      Path raft = cluster.dataDirectory(1).resolve("raft");
+      try (var votes = HardStateStore.open(new LocalDisk(), raft, TestExecutors.of(1))) {
+        votes.damage("meta-" + cluster.clusterId()).lostTail("an fsync failed");
+      }
+      cluster.start(1);
+      Awaitility.await()
+          .untilAsserted(
+              () ->
+                  assertThat(cluster.broker(1).replicaStatus())
+                      .anyMatch(each -> each.getResync().getStep().contains("recover --metadata")));
+
+      try (MillraceClient client = connect(cluster, 1)) {
+        get(ClusterOperations.of(client.admin()).recoverGroup(1, of("", cluster.clusterId())));
+        assertThat(send(client, 1)).isZero();
       }
     }
   }

@@ -232,7 +232,7 @@ class ResyncIT extends DiskFaultTestBase {
     disks.get(3).flip(lastRun, disks.get(3).content(lastRun).length / 2, 3);
     produce(20);
     cluster.start(3);
-    assertThat(awaitRepaired(3).getRecovery()).contains("the machine went down");
+    assertThat(awaitRepaired(3).getRecovery()).contains("went down before");
     // The file is rewritten once all replicas have been checked.
     cluster.await(
         "boot id in last-run",
@@ -263,10 +263,13 @@ class ResyncIT extends DiskFaultTestBase {
     }
     awaitAllOk();
     for (int id : cluster.ids()) {
-      assertThat(replicas(id)).allMatch(r -> r.getRecovery().contains("the machine went down"));
+      assertThat(replicas(id)).allMatch(r -> r.getRecovery().contains("went down before"));
     }
     // With fsync=os, a suffix of the acknowledged records may be lost.
     long end = replicas(1).get(0).getLogEndOffset();
+    assertThat(cluster.broker(1).metadata().state().losses())
+        .singleElement()
+        .matches(loss -> loss.text().contains("from offset " + end + " on"));
     acknowledged.tailMap(end, true).clear();
     produce(20);
     assertWhole();

@@ -430,9 +430,10 @@ final class FaultInjector {
 
   void setClocks(List<SimulatedBroker> brokers, RandomGenerator random) {
     hadWrongClock = true;
-    // A step just after a restart has the same effect as one just before it.
+    // A step of a broker that has just restarted has the same effect as one just before that.
     long knowing = run.brokers.stream().filter(SimulatedBroker::knowsClusterTime).count();
-    timeKnowable &= 2 * knowing > run.brokers.size();
+    timeKnowable &=
+ 2 * knowing > run.brokers.size() || brokers.stream().noneMatch(each -> each.isAlive() && !each.knowsClusterTime());
     long limit = (random.nextBoolean() ? Duration.ofMinutes(2) : Duration.ofDays(60)).toSeconds();
     long seconds = random.nextLong(-limit, limit);
     tell("sets the clock of %s off by %+,d s", brokers, seconds);
