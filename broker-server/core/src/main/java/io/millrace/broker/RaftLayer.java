@@ -66,9 +66,7 @@ final class RaftLayer {
   private final AtomicBoolean warnedOfList = new AtomicBoolean();
   private final AtomicBoolean metOtherHistory = new AtomicBoolean();
 
-  RaftLayer(
-      BrokerContext context, Supplier<InetSocketAddress> advertised)
-      throws IOException {
+  RaftLayer(BrokerContext context, Supplier<InetSocketAddress> advertised) throws IOException {
     this.context = context;
     startMillis = context.scheduler.nowMillis();
     BrokerConfig config = context.config;

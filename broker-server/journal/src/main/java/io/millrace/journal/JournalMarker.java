@@ -13,7 +13,8 @@ import java.util.TreeMap;
 import java.util.function.Predicate;
 
 /**
- * A small file that says that a journal is in use, and in which {@linkplain Disk#pageCacheId page cache}. Without it, a deleted journal would look like one that never existed.
+ * A small file that says that a journal is in use, and in which {@linkplain Disk#pageCacheId page
+ * cache}. Without it, a deleted journal would look like one that never existed.
  *
  * <p>It also lists each replica before that has its first copy in the journal. A corrupt journal
  * cannot tell whose copies it has lost, but they were not those of an unlisted replica. The list is

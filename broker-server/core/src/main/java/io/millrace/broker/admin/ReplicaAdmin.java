@@ -1,9 +1,5 @@
 package io.millrace.broker.admin;
 
-import java.util.UUID;
-import java.util.stream.Stream;
-import io.millrace.broker.replica.ReplicaSpec;
-import io.millrace.broker.cluster.metadata.state.ReplicaEntry;
 import io.millrace.broker.cluster.MetadataService;
 import io.millrace.broker.cluster.message.MetadataCommand;
 import io.millrace.broker.cluster.message.MetadataResult;
@@ -12,12 +8,14 @@ import io.millrace.broker.cluster.metadata.MetadataRaftGroup;
 import io.millrace.broker.cluster.metadata.state.MetadataResults;
 import io.millrace.broker.cluster.metadata.state.PartitionEntry;
 import io.millrace.broker.cluster.metadata.state.RaftGroupId;
+import io.millrace.broker.cluster.metadata.state.ReplicaEntry;
 import io.millrace.broker.cluster.metadata.state.TopicEntry;
 import io.millrace.broker.common.EventLog;
 import io.millrace.broker.common.Platform;
 import io.millrace.broker.raft.RaftMember;
 import io.millrace.broker.replica.RaftGroupMembers;
 import io.millrace.broker.replica.Replica;
+import io.millrace.broker.replica.ReplicaSpec;
 import io.millrace.broker.replica.lifecycle.ReplicaManager;
 import io.millrace.broker.replica.repair.RepairJob;
 import io.millrace.broker.replica.repair.ReplicaSource;
@@ -41,7 +39,9 @@ import java.util.Map;
 import java.util.OptionalLong;
 import java.util.Set;
 import java.util.TreeSet;
+import java.util.UUID;
 import java.util.concurrent.TimeUnit;
+import java.util.stream.Stream;
 
 /**
  * Executes the operator commands that discard data: {@code replica rebuild}, {@code partition
@@ -240,7 +240,9 @@ public record ReplicaAdmin(
             .map(ReplicaManager.View::spec)
             .findAny()
             .orElseThrow(
-                () -> rejected("broker %d does not know the members of the metadata group", brokerId));
+                () ->
+                    rejected(
+                        "broker %d does not know the members of the metadata group", brokerId));
     var anyDirectory = new UUID(0, 1);
     return new PartitionEntry(
         Stream.concat(

@@ -1,6 +1,5 @@
 package io.millrace.broker.admin;
 
-import io.millrace.broker.peer.LagMonitor;
 import io.micrometer.core.instrument.Meter;
 import io.micrometer.core.instrument.MeterRegistry;
 import io.millrace.broker.api.PartitionMessages;
@@ -17,6 +16,7 @@ import io.millrace.broker.log.SegmentSummary;
 import io.millrace.broker.log.segment.EpochTable;
 import io.millrace.broker.partition.Partition;
 import io.millrace.broker.partition.RetentionPolicy;
+import io.millrace.broker.peer.LagMonitor;
 import io.millrace.broker.peer.UplinkMonitor;
 import io.millrace.broker.raft.message.StoredHealth;
 import io.millrace.broker.replica.Replica;

@@ -4,9 +4,7 @@ import io.millrace.broker.cluster.metadata.MetadataRaftGroup;
 import io.millrace.broker.cluster.metadata.state.BrokerEntry;
 import io.millrace.broker.cluster.metadata.state.MetadataState;
 import io.millrace.broker.cluster.metadata.state.PartitionEntry;
-import io.millrace.broker.cluster.metadata.state.RaftGroupId;
 import io.millrace.broker.cluster.metadata.state.ReplicaEntry;
-import io.millrace.broker.cluster.metadata.state.ReplicaId;
 import io.millrace.broker.config.HostPort;
 import io.millrace.broker.datadir.DataDirectory;
 import io.millrace.broker.peer.BrokerAddresses;
@@ -20,7 +18,6 @@ import java.util.Set;
 import java.util.TreeSet;
 import java.util.UUID;
 import java.util.concurrent.atomic.AtomicInteger;
-import org.jspecify.annotations.Nullable;
 
 /**
  * This broker's view of the other brokers. It combines the metadata with the failure detector, and

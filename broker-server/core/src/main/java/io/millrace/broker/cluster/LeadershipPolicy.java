@@ -1,8 +1,8 @@
 package io.millrace.broker.cluster;
 
-import static io.millrace.protocol.message.PeerPingRequest.Symptom.LAG_BEHIND_SEVERAL;
 import static io.millrace.protocol.message.PeerPingRequest.Symptom.HUNG_DISK;
 import static io.millrace.protocol.message.PeerPingRequest.Symptom.LAG;
+import static io.millrace.protocol.message.PeerPingRequest.Symptom.LAG_BEHIND_SEVERAL;
 import static io.millrace.protocol.message.PeerPingRequest.Symptom.LOADING;
 import static io.millrace.protocol.message.PeerPingRequest.Symptom.SATURATED_UPLINK;
 import static io.millrace.protocol.message.PeerPingRequest.Symptom.SLOW_DISK;

@@ -9,12 +9,12 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Records the {@linkplain Disk#pageCacheId id of the page cache} and whether the broker shut down cleanly. Together they distinguish
- * a process crash, which the page cache survives, from a power loss or a failed volume.
+ * Records the {@linkplain Disk#pageCacheId id of the page cache} and whether the broker shut down
+ * cleanly. Together they distinguish a process crash, which the page cache survives, from a power
+ * loss or a failed volume.
  *
- * <p>After an unclean shutdown the old id stays until {@link #recovered}, so that a crash
- * during recovery leads to the same conclusion again. A missing or corrupt file counts as power
- * loss.
+ * <p>After an unclean shutdown the old id stays until {@link #recovered}, so that a crash during
+ * recovery leads to the same conclusion again. A missing or corrupt file counts as power loss.
  */
 final class LastRunFile {
 

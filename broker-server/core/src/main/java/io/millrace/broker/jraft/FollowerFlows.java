@@ -6,7 +6,6 @@ import com.alipay.sofa.jraft.core.State;
 import com.alipay.sofa.jraft.entity.PeerId;
 import com.alipay.sofa.jraft.rpc.RpcRequests.AppendEntriesRequest;
 import com.alipay.sofa.jraft.util.ThreadId;
-import io.millrace.broker.replica.Replica;
 import io.millrace.jraft.NodeHooks;
 import java.util.Map;
 import java.util.concurrent.ConcurrentHashMap;

@@ -16,13 +16,11 @@ import io.millrace.broker.common.Status;
 import io.millrace.broker.raft.ProposalCallback;
 import io.millrace.broker.raft.ProposalFailure;
 import io.millrace.broker.raft.RaftMember;
-import io.millrace.broker.raft.checkpoint.Checkpointer;
 import io.millrace.broker.raft.checkpoint.PrefixTruncator;
 import io.millrace.broker.raft.election.ElectionPolicy;
 import io.millrace.broker.raft.storage.ReplicaFiles;
 import io.millrace.broker.replica.RaftContext;
 import io.millrace.broker.replica.RaftNode;
-import io.millrace.broker.replica.Replica;
 import io.millrace.broker.replica.ReplicaSpec;
 import io.millrace.common.ErrorCode;
 import io.millrace.jraft.DynamicTimeouts;
@@ -92,9 +90,9 @@ public final class JRaftNode implements RaftNode {
   }
 
   @Override
-  public void start(Parts parts, Listener listener)
-      throws IOException {
-    var storage = new SegmentLogStorage(files, listener::logWritten, parts.failure()::storageFailed);
+  public void start(Parts parts, Listener listener) throws IOException {
+    var storage =
+        new SegmentLogStorage(files, listener::logWritten, parts.failure()::storageFailed);
     var snapshots = new CheckpointSnapshotStorage(files.checkpoint());
     prefixSnapshots = new PrefixSnapshots(impl, files, storage, snapshots, parts.checkpointer());
     var view = new ReplicaView(this, files.log(), parts, listener);

@@ -5,7 +5,6 @@ import com.alipay.sofa.jraft.rpc.RpcRequests.RequestVoteRequest;
 import io.millrace.broker.log.PartitionLog;
 import io.millrace.broker.peer.LagMonitor;
 import io.millrace.broker.replica.RaftNode;
-import io.millrace.broker.replica.Replica;
 import io.millrace.jraft.NodeHooks;
 import io.millrace.jraft.RaftTimers;
 import io.millrace.protocol.message.ElectionStep.Kind;

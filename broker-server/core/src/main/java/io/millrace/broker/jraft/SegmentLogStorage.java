@@ -175,8 +175,8 @@ final class SegmentLogStorage implements LogStorage {
   }
 
   /**
-   * A change of members is fsynced under every policy. The old members delete their logs after it, so
-   * a group that lost the change in a power loss would wait for their votes forever.
+   * A change of members is fsynced under every policy. The old members delete their logs after it,
+   * so a group that lost the change in a power loss would wait for their votes forever.
    */
   private void addConfiguration(ConfigurationAt added) {
     ConfigurationAt previous = configurations.newest();

@@ -17,7 +17,11 @@ public final class LogFailedException extends IOException {
   }
 
   LogFailedException(
-      @Nullable String message, Throwable cause, @Nullable RecoveryPoint lastSynced, long lastTerm, long lastIndex) {
+      @Nullable String message,
+      Throwable cause,
+      @Nullable RecoveryPoint lastSynced,
+      long lastTerm,
+      long lastIndex) {
     super(message, cause);
     this.lastSynced = lastSynced;
     this.lastTerm = lastTerm;

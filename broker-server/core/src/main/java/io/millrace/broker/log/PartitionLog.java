@@ -78,7 +78,8 @@ public final class PartitionLog implements ReadableLog, AutoCloseable {
       }
       state.compacted.load(logEndOffset());
     } catch (LogFailedException e) {
-      throw new LogFailedException(e.getMessage(), e, syncer.recoveryPoint(), termAt(lastIndex()), lastIndex());
+      throw new LogFailedException(
+          e.getMessage(), e, syncer.recoveryPoint(), termAt(lastIndex()), lastIndex());
     }
   }
 

@@ -1,6 +1,5 @@
 package io.millrace.broker.monitor;
 
-import io.millrace.broker.cluster.message.LowerFloor;
 import static java.util.Objects.requireNonNull;
 
 import com.google.protobuf.Message;
@@ -8,6 +7,7 @@ import io.micrometer.core.instrument.Counter;
 import io.micrometer.core.instrument.MeterRegistry;
 import io.millrace.broker.cluster.LeaderDirectory;
 import io.millrace.broker.cluster.message.LossAccepted;
+import io.millrace.broker.cluster.message.LowerFloor;
 import io.millrace.broker.cluster.message.MetadataCommand;
 import io.millrace.broker.cluster.metadata.MetadataRaftGroup;
 import io.millrace.broker.cluster.metadata.message.RemoveGroup;
@@ -250,7 +250,8 @@ public final class ClusterEvents implements MetadataRaftGroup.Listener, LeaderDi
   }
 
   private void floorLowered(LowerFloor command, MetadataState before, MetadataState after) {
-    String name = after.nameOf(after.requireRaftGroup(command.getTopicId(), command.getPartition()));
+    String name =
+        after.nameOf(after.requireRaftGroup(command.getTopicId(), command.getPartition()));
     after.losses().stream()
         .skip(before.losses().size())
         .forEach(loss -> admin("Accepted a possible loss in %s: %s", name, loss.text()));

@@ -2,8 +2,8 @@ package io.millrace.broker.peer;
 
 import java.util.Map;
 import java.util.concurrent.ConcurrentHashMap;
-import java.util.stream.Stream;
 import java.util.function.LongSupplier;
+import java.util.stream.Stream;
 
 /** Tells whether this broker keeps up as a follower. Thread-safe. */
 public final class LagMonitor {

@@ -1,7 +1,5 @@
 package io.millrace.broker.replica;
 
-import java.util.function.IntSupplier;
-import io.millrace.broker.raft.election.ElectionPolicy;
 import io.millrace.broker.common.Status;
 import io.millrace.broker.log.PartitionLog;
 import io.millrace.broker.raft.ProposalCallback;
@@ -9,6 +7,7 @@ import io.millrace.broker.raft.RaftGroup;
 import io.millrace.broker.raft.RaftMember;
 import io.millrace.broker.raft.checkpoint.Checkpointer;
 import io.millrace.broker.raft.checkpoint.PrefixTruncator;
+import io.millrace.broker.raft.election.ElectionPolicy;
 import io.millrace.broker.raft.storage.ReplicaFiles;
 import io.millrace.protocol.message.ReplicaRole;
 import java.io.IOException;
@@ -17,6 +16,7 @@ import java.util.Collection;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.Consumer;
+import java.util.function.IntSupplier;
 import java.util.function.LongConsumer;
 import org.jspecify.annotations.Nullable;
 

@@ -1,16 +1,15 @@
 package io.millrace.broker.replica;
 
-import io.millrace.broker.io.Disk;
-import io.millrace.broker.log.PartitionLog;
-import io.millrace.broker.raft.storage.Damage;
-import io.millrace.broker.raft.storage.LogEnd;
-import io.millrace.broker.raft.storage.HardState;
-import io.millrace.broker.raft.storage.CheckpointStore;
 import io.millrace.broker.common.Mark;
 import io.millrace.broker.common.Probe;
+import io.millrace.broker.io.Disk;
+import io.millrace.broker.log.PartitionLog;
 import io.millrace.broker.log.segment.CorruptLogException;
-import io.millrace.broker.raft.message.StoredHealth;
+import io.millrace.broker.raft.storage.CheckpointStore;
+import io.millrace.broker.raft.storage.Damage;
+import io.millrace.broker.raft.storage.HardState;
 import io.millrace.broker.raft.storage.HardStateStore;
+import io.millrace.broker.raft.storage.LogEnd;
 import java.io.IOException;
 import java.util.Objects;
 import java.util.concurrent.atomic.AtomicBoolean;
@@ -54,10 +53,7 @@ public final class ReplicaFailure {
     if (cause instanceof CorruptLogException corruption) {
       Probe.mark(Mark.CORRUPTION);
       String reason = "corrupt log: " + cause.getMessage();
-      fail(
-          reason,
-          cause,
-          () -> damage().corrupt(corruption.firstIndex(), reason));
+      fail(reason, cause, () -> damage().corrupt(corruption.firstIndex(), reason));
     } else {
       fail(Objects.requireNonNullElse(cause.getMessage(), cause.toString()), cause, () -> {});
     }
@@ -66,10 +62,7 @@ public final class ReplicaFailure {
   /** A committed entry differs from the leader's, so no part of the log can be trusted. */
   public void diverged(String reason) {
     Probe.mark(Mark.CORRUPTION);
-    fail(
-        reason,
-        null,
-        () -> damage().lostEntries(reason));
+    fail(reason, null, () -> damage().lostEntries(reason));
   }
 
   /**

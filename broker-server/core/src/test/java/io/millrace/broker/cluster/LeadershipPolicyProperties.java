@@ -45,7 +45,8 @@ class LeadershipPolicyProperties {
 
   @Provide
   Arbitrary<List<Set<Symptom>>> clusters() {
-    return Arbitraries.of(WELL, SATURATED, BEHIND, OVERLOADED, Set.of(HUNG_DISK), Set.of(SATURATED_UPLINK))
+    return Arbitraries.of(
+            WELL, SATURATED, BEHIND, OVERLOADED, Set.of(HUNG_DISK), Set.of(SATURATED_UPLINK))
         .list()
         .ofMinSize(1)
         .ofMaxSize(7);

@@ -1,58 +1,26 @@
 package io.millrace.broker.jraft;
 
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.fail;
+
+import com.alipay.sofa.jraft.entity.EnumOutter.EntryType;
 import com.alipay.sofa.jraft.entity.LogEntry;
 import com.alipay.sofa.jraft.entity.LogId;
-import com.alipay.sofa.jraft.entity.EnumOutter.EntryType;
-import java.util.stream.IntStream;
-import io.millrace.broker.raft.RaftMember;
-import static org.assertj.core.api.Assertions.fail;
-import io.millrace.broker.log.LogIdentity;
-import static org.assertj.core.api.Assertions.assertThat;
-import static org.assertj.core.api.Assertions.assertThatThrownBy;
-import static org.awaitility.Awaitility.await;
-import com.alipay.sofa.jraft.Closure;
-import com.alipay.sofa.jraft.Status;
-import com.alipay.sofa.jraft.closure.SaveSnapshotClosure;
-import com.alipay.sofa.jraft.core.NodeImpl;
-import com.alipay.sofa.jraft.entity.RaftOutter.SnapshotMeta;
-import com.alipay.sofa.jraft.storage.snapshot.SnapshotReader;
-import com.alipay.sofa.jraft.storage.snapshot.SnapshotWriter;
-import com.google.protobuf.ByteString;
-import com.google.protobuf.Message;
-import io.millrace.broker.cluster.ManualScheduler;
-import io.millrace.broker.config.TestConfigs;
-import io.millrace.broker.io.Disk;
-import io.millrace.broker.io.DiskLane;
-import io.millrace.broker.io.DiskSpace;
-import io.millrace.broker.io.ForwardingDisk;
-import io.millrace.broker.log.BatchEntry;
 import io.millrace.broker.log.FsyncPolicy;
 import io.millrace.broker.log.LogConfig;
 import io.millrace.broker.log.LogFixtures;
 import io.millrace.broker.log.PartitionLog;
 import io.millrace.broker.log.RecoveryHint;
-import io.millrace.broker.log.TestBatches;
 import io.millrace.broker.log.segment.LogIdentity;
-import io.millrace.broker.raft.RaftSettings;
-import io.millrace.broker.raft.checkpoint.Checkpointer;
-import io.millrace.broker.raft.checkpoint.DeleteDelay;
-import io.millrace.broker.raft.checkpoint.PrefixTruncator;
-import io.millrace.broker.raft.message.Checkpoint;
-import io.millrace.broker.raft.message.ConfigurationAt;
-import io.millrace.broker.raft.message.GroupConfiguration;
+import io.millrace.broker.raft.RaftMember;
 import io.millrace.broker.raft.storage.CheckpointStore;
 import io.millrace.broker.raft.storage.ConfigurationHistory;
 import io.millrace.broker.raft.storage.ReplicaFiles;
 import io.millrace.simulation.platform.SimulatedDisk;
 import java.io.IOException;
 import java.nio.file.Path;
-import java.time.Duration;
-import java.util.List;
-import java.util.Set;
 import java.util.UUID;
-import java.util.concurrent.FutureTask;
-import org.junit.jupiter.api.AfterEach;
-import org.junit.jupiter.api.BeforeEach;
+import java.util.stream.IntStream;
 import org.junit.jupiter.api.Test;
 
 class SegmentLogStorageTest {
@@ -65,9 +33,11 @@ class SegmentLogStorageTest {
     var identity = new LogIdentity("cluster", new UUID(1, 2), 0);
     var config = new LogConfig(FsyncPolicy.OS, 0, 1 << 20);
     try (PartitionLog log =
-        PartitionLog.open(disk, DIRECTORY, identity, config, RecoveryHint.NONE, LogFixtures.NO_LISTENER)) {
+        PartitionLog.open(
+            disk, DIRECTORY, identity, config, RecoveryHint.NONE, LogFixtures.NO_LISTENER)) {
       var files =
-          new ReplicaFiles("t-0", log, CheckpointStore.open(disk, DIRECTORY), null, new ConfigurationHistory());
+          new ReplicaFiles(
+              "t-0", log, CheckpointStore.open(disk, DIRECTORY), null, new ConfigurationHistory());
       var storage = new SegmentLogStorage(files, () -> {}, failure -> fail(failure));
 
       storage.appendEntry(configuration(1, 1, 2, 3));
@@ -82,7 +52,8 @@ class SegmentLogStorageTest {
   private static LogEntry configuration(long index, int... brokers) {
     var entry = new LogEntry(EntryType.ENTRY_TYPE_CONFIGURATION);
     entry.setId(new LogId(index, index));
-    entry.setPeers(IntStream.of(brokers).mapToObj(id -> PeerIds.of(new RaftMember(id, 0))).toList());
+    entry.setPeers(
+        IntStream.of(brokers).mapToObj(id -> PeerIds.of(new RaftMember(id, 0))).toList());
     return entry;
   }
 }

@@ -1,13 +1,13 @@
 package io.millrace.cluster.membership;
 
-import io.millrace.broker.raft.storage.HardStateStore;
-import io.millrace.broker.io.LocalDisk;
-import io.millrace.broker.common.TestExecutors;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.millrace.broker.BrokerInternals;
 import io.millrace.broker.cluster.metadata.state.PartitionEntry;
+import io.millrace.broker.common.TestExecutors;
+import io.millrace.broker.io.LocalDisk;
+import io.millrace.broker.raft.storage.HardStateStore;
 import io.millrace.client.ClientConfig;
 import io.millrace.client.MillraceClient;
 import io.millrace.client.admin.Admin;

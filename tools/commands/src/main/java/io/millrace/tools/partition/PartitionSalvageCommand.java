@@ -115,7 +115,8 @@ final class PartitionSalvageCommand extends ClientCommand {
       }
       Report report = report(each.topic(), each.partition());
       Loss loss = Loss.of(report.plans());
-      if (!report.replicas().replicas().stream().allMatch(replica -> report.plans().containsKey(replica.broker()))) {
+      if (!report.replicas().replicas().stream()
+          .allMatch(replica -> report.plans().containsKey(replica.broker()))) {
         errors.add(each + " has an unreachable replica; start it, or see `partition recover`");
       } else if (loss == null) {
         errors.add(each + " has no leader, but no replica waits for repair; try again");

@@ -2,7 +2,6 @@ package io.millrace.simulation.cluster;
 
 import io.millrace.broker.common.Mark;
 import io.millrace.inspect.Formats;
-import io.millrace.protocol.message.FsyncPolicy;
 import java.util.ArrayList;
 import java.util.Collections;
 import java.util.EnumSet;

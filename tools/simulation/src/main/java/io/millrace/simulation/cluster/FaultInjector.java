@@ -223,8 +223,8 @@ final class FaultInjector {
   }
 
   /**
-   * Begins a move or a growth to five replicas, into which a power loss will fall. A broker that has
-   * lost power before holds the change up, so that the new replicas run without being members.
+   * Begins a move or a growth to five replicas, into which a power loss will fall. A broker that
+   * has lost power before holds the change up, so that the new replicas run without being members.
    */
   private void beginChange(SimulatedBroker broker, RandomGenerator random, Client operator) {
     List<Integer> others = new ArrayList<>(run.peersOf(broker));
@@ -433,7 +433,8 @@ final class FaultInjector {
     // A step of a broker that has just restarted has the same effect as one just before that.
     long knowing = run.brokers.stream().filter(SimulatedBroker::knowsClusterTime).count();
     timeKnowable &=
- 2 * knowing > run.brokers.size() || brokers.stream().noneMatch(each -> each.isAlive() && !each.knowsClusterTime());
+        2 * knowing > run.brokers.size()
+            || brokers.stream().noneMatch(each -> each.isAlive() && !each.knowsClusterTime());
     long limit = (random.nextBoolean() ? Duration.ofMinutes(2) : Duration.ofDays(60)).toSeconds();
     long seconds = random.nextLong(-limit, limit);
     tell("sets the clock of %s off by %+,d s", brokers, seconds);

@@ -1,25 +1,15 @@
 package io.millrace.simulation.cluster;
 
-import java.util.Comparator;
-import java.util.LinkedHashMap;
-import java.util.List;
-import java.util.ArrayList;
-import java.nio.file.Path;
 import io.millrace.broker.cluster.metadata.state.RaftGroupId;
 import io.millrace.broker.cluster.metadata.state.ReplicaId;
 import io.millrace.broker.datadir.DataLayout;
-import com.google.protobuf.ByteString;
-import io.millrace.broker.common.Mark;
-import io.millrace.broker.common.Probe;
-import io.millrace.protocol.batch.BatchHeader;
-import io.millrace.tools.fault.Violation;
-import java.nio.ByteBuffer;
-import java.util.HashMap;
-import java.util.Locale;
+import java.nio.file.Path;
+import java.util.ArrayList;
+import java.util.Comparator;
+import java.util.LinkedHashMap;
+import java.util.List;
 import java.util.Map;
-import java.util.NavigableMap;
 import java.util.TreeMap;
-import java.util.function.Supplier;
 
 /**
  * Lets every committed entry survive a power loss on one replica.

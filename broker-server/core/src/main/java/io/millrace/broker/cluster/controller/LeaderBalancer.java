@@ -1,6 +1,5 @@
 package io.millrace.broker.cluster.controller;
 
-import java.util.UUID;
 import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.millrace.broker.cluster.LeaderDirectory;
 import io.millrace.broker.cluster.LeadershipPolicy;
@@ -17,6 +16,7 @@ import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.UUID;
 import java.util.function.BooleanSupplier;
 import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;

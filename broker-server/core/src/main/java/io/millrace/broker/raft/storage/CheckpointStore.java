@@ -1,10 +1,10 @@
 package io.millrace.broker.raft.storage;
 
-import io.millrace.broker.log.ReadableLog;
 import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.millrace.broker.io.AtomicFile;
 import io.millrace.broker.io.Disk;
 import io.millrace.broker.io.Quarantine;
+import io.millrace.broker.log.ReadableLog;
 import io.millrace.broker.log.RecoveryPoint;
 import io.millrace.broker.raft.message.Checkpoint;
 import java.io.IOException;

@@ -1,47 +1,22 @@
 package io.millrace.broker.raft.storage;
 
-import static java.util.Objects.requireNonNull;
-import com.google.errorprone.annotations.concurrent.GuardedBy;
-import io.millrace.broker.common.BrokerExecutors;
-import io.millrace.broker.common.Mark;
-import io.millrace.broker.common.Platform;
-import io.millrace.broker.common.Probe;
-import io.millrace.broker.io.Disk;
 import io.millrace.broker.log.PartitionLog;
 import io.millrace.broker.log.RecoveryPoint;
 import io.millrace.broker.raft.message.GroupRecord;
 import io.millrace.broker.raft.message.LastEntry;
 import io.millrace.broker.raft.message.StoredHealth;
-import io.millrace.pools.RaftPools;
 import java.io.IOException;
-import java.nio.ByteBuffer;
-import java.nio.file.Path;
-import java.util.ArrayList;
-import java.util.Collection;
-import java.util.HashMap;
-import java.util.HashSet;
-import java.util.List;
-import java.util.Map;
-import java.util.Set;
-import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.CompletionException;
-import java.util.concurrent.ScheduledExecutorService;
-import java.util.concurrent.TimeUnit;
-import java.util.function.BooleanSupplier;
-import java.util.function.Consumer;
-import java.util.function.Function;
-import java.util.function.Predicate;
-import java.util.function.ToLongFunction;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Records what a replica has lost, and lets it vote again. No other class writes a replica's health.
+ * Records what a replica has lost, and lets it vote again. No other class writes a replica's
+ * health.
  *
  * <p>Raft's safety needs a voter's log never to become less up to date. So a damaged replica has a
- * {@linkplain HardState#floor floor}: the last entry that it may have acknowledged, or the end of its
- * term if that is unknown. {@link #mayVote} is the only way back. Without it:
+ * {@linkplain HardState#floor floor}: the last entry that it may have acknowledged, or the end of
+ * its term if that is unknown. {@link #mayVote} is the only way back. Without it:
  *
  * <pre>
  * replica 1    replica 2                replica 3
@@ -93,8 +68,7 @@ public final class Damage {
   /** Records that the log entry at {@code index} is unreadable. */
   public void corrupt(long index, String reason) throws IOException {
     store.update(
-        group,
-        record -> set(record, StoredHealth.STORED_CORRUPT, reason).setCorruptIndex(index));
+        group, record -> set(record, StoredHealth.STORED_CORRUPT, reason).setCorruptIndex(index));
   }
 
   /** Records that acknowledged entries may be missing anywhere in the log. */
@@ -115,8 +89,8 @@ public final class Damage {
   }
 
   /**
-   * Like {@link #lostTail(String)}, with more that is known. It is one write, because a crash between
-   * two would leave a replica that neither votes nor knows its floor.
+   * Like {@link #lostTail(String)}, with more that is known. It is one write, because a crash
+   * between two would leave a replica that neither votes nor knows its floor.
    *
    * @param floor the last entry that the replica may have acknowledged, or null if unknown
    * @param syncFailedAfter as for {@link #syncFailed}, or null if no fsync has failed
@@ -143,8 +117,8 @@ public final class Damage {
   }
 
   /**
-   * Like {@link #lostEntries(String)}, for a replica whose log an operator is about to discard. That
-   * is no fault yet, so a healthy replica stays healthy if the write fails.
+   * Like {@link #lostEntries(String)}, for a replica whose log an operator is about to discard.
+   * That is no fault yet, so a healthy replica stays healthy if the write fails.
    */
   public void rebuilding(String reason) throws IOException {
     boolean wasHealthy = state().isHealthy();
@@ -159,16 +133,17 @@ public final class Damage {
   }
 
   /**
-   * Lowers the floor, unless it is that low already. The caller needs one of two proofs: a confirmed
-   * leader has proposed no later entry, or the metadata leader has accepted the loss of later ones.
+   * Lowers the floor, unless it is that low already. The caller needs one of two proofs: a
+   * confirmed leader has proposed no later entry, or the metadata leader has accepted the loss of
+   * later ones.
    */
   public void lowerFloor(LogEnd to) throws IOException {
     store.updateIf(() -> !to.reaches(state().floor()), group, record -> setFloor(record, to));
   }
 
   /**
-   * Adopts the term of copied entries, without a vote in it. The floor stays where it is: the replica
-   * has acknowledged nothing in that term.
+   * Adopts the term of copied entries, without a vote in it. The floor stays where it is: the
+   * replica has acknowledged nothing in that term.
    */
   public void advanceTerm(long term) throws IOException {
     store.updateIf(
@@ -259,5 +234,4 @@ public final class Damage {
     }
     return result.build();
   }
-
 }

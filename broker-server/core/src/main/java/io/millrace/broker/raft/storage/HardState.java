@@ -2,7 +2,6 @@ package io.millrace.broker.raft.storage;
 
 import io.millrace.broker.log.RecoveryPoint;
 import io.millrace.broker.raft.message.GroupRecord;
-import io.millrace.broker.raft.message.LastEntry;
 import io.millrace.broker.raft.message.StoredHealth;
 import org.jspecify.annotations.Nullable;
 

@@ -8,14 +8,10 @@ import io.millrace.broker.common.Mark;
 import io.millrace.broker.common.Platform;
 import io.millrace.broker.common.Probe;
 import io.millrace.broker.io.Disk;
-import io.millrace.broker.log.PartitionLog;
 import io.millrace.broker.log.RecoveryPoint;
 import io.millrace.broker.raft.message.GroupRecord;
-import io.millrace.broker.raft.message.LastEntry;
-import io.millrace.broker.raft.message.StoredHealth;
 import io.millrace.pools.RaftPools;
 import java.io.IOException;
-import java.nio.ByteBuffer;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.Collection;
@@ -33,7 +29,6 @@ import java.util.function.Consumer;
 import java.util.function.Function;
 import java.util.function.Predicate;
 import java.util.function.ToLongFunction;
-import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -117,7 +112,8 @@ public final class HardStateStore implements AutoCloseable {
   /** Opens the store with a custom preallocation size, so that tests can force compaction. */
   static HardStateStore open(Disk disk, Path directory, BrokerExecutors executors, int fileBytes)
       throws IOException {
-    HardStateStore store = new HardStateStore(new HardStateFiles(disk, directory, fileBytes), executors);
+    HardStateStore store =
+        new HardStateStore(new HardStateFiles(disk, directory, fileBytes), executors);
     store.writer.execute(store::scheduleRetryIfNeeded);
     return store;
   }
@@ -155,7 +151,9 @@ public final class HardStateStore implements AutoCloseable {
     return new Damage(this, group);
   }
 
-  /** Like {@link Damage#lostEntries} for many replicas, with offsets that their logs had reached. */
+  /**
+   * Like {@link Damage#lostEntries} for many replicas, with offsets that their logs had reached.
+   */
   public void saveIncomplete(
       Predicate<String> groups, ToLongFunction<String> knownNextOffset, String reason)
       throws IOException {
@@ -163,7 +161,8 @@ public final class HardStateStore implements AutoCloseable {
     synchronized (this) {
       for (String group : states.keySet().stream().filter(groups).toList()) {
         long known = Math.max(state(group).knownNextOffset(), knownNextOffset.applyAsLong(group));
-        all.add(change(group, record -> Damage.lostEntries(record, reason).setKnownNextOffset(known)));
+        all.add(
+            change(group, record -> Damage.lostEntries(record, reason).setKnownNextOffset(known)));
       }
     }
     for (CompletableFuture<Void> one : all) {

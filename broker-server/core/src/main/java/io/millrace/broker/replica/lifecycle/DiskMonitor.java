@@ -1,57 +1,18 @@
 package io.millrace.broker.replica.lifecycle;
 
-import java.util.function.Supplier;
-import static java.util.Objects.requireNonNull;
 import io.micrometer.core.instrument.MeterRegistry;
 import io.micrometer.core.instrument.Timer;
-import io.millrace.broker.common.ControlLoop;
-import io.millrace.broker.common.FatalErrorHandler;
-import io.millrace.broker.common.Mark;
 import io.millrace.broker.common.Meters;
 import io.millrace.broker.common.Platform;
-import io.millrace.broker.common.Probe;
 import io.millrace.broker.io.DiskSpace;
-import io.millrace.broker.io.RateThrottler;
-import io.millrace.broker.log.FsyncPolicy;
-import io.millrace.broker.log.LogConfig;
-import io.millrace.broker.log.PartitionLog;
-import io.millrace.broker.log.segment.CorruptLogException;
-import io.millrace.broker.peer.PeerClient;
 import io.millrace.broker.peer.PeerSymptoms;
-import io.millrace.broker.raft.RaftSettings;
-import io.millrace.broker.raft.StateMachineFactory;
-import io.millrace.broker.raft.election.ElectionDriver;
-import io.millrace.broker.raft.message.LastEntry;
-import io.millrace.broker.raft.message.StoredHealth;
-import io.millrace.broker.raft.storage.HardState;
-import io.millrace.broker.raft.storage.HardStateStore;
-import io.millrace.broker.raft.storage.ReplicaFiles;
 import io.millrace.broker.replica.RaftContext;
 import io.millrace.broker.replica.Replica;
-import io.millrace.broker.replica.ReplicaSpec;
-import io.millrace.broker.replica.ReplicaWiring;
-import io.millrace.broker.replica.lifecycle.ReplicaSlot.State;
-import io.millrace.broker.replica.repair.NetworkRepairPeers;
-import io.millrace.broker.replica.repair.RepairContext;
-import io.millrace.broker.replica.repair.RepairJob;
-import io.millrace.broker.replica.repair.ReplicaSource;
-import io.millrace.broker.replica.repair.Scrubber;
 import io.millrace.protocol.message.PeerPingRequest.Symptom;
-import java.io.IOException;
-import java.util.Collection;
-import java.util.EnumSet;
 import java.util.List;
-import java.util.Map;
-import java.util.Objects;
-import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.ConcurrentHashMap;
-import java.util.concurrent.ScheduledExecutorService;
 import java.util.concurrent.TimeUnit;
-import java.util.function.Consumer;
 import java.util.function.Predicate;
-import org.jspecify.annotations.Nullable;
-import org.slf4j.Logger;
-import org.slf4j.LoggerFactory;
+import java.util.function.Supplier;
 
 /** Tells whether the broker's disk is hung, slow or full, and tells the peers too. Thread-safe. */
 public final class DiskMonitor {

@@ -3,7 +3,6 @@ package io.millrace.broker.replica.lifecycle;
 import io.millrace.broker.cluster.ClusterMetadata;
 import io.millrace.broker.cluster.LeaderDirectory;
 import io.millrace.broker.cluster.LocalReplicas;
-import io.millrace.broker.cluster.MetadataService;
 import io.millrace.broker.cluster.metadata.state.MetadataState;
 import io.millrace.broker.cluster.metadata.state.RaftGroupId;
 import io.millrace.broker.cluster.metadata.state.ReplicaId;
@@ -22,7 +21,6 @@ import io.millrace.broker.partition.common.PartitionExtension;
 import io.millrace.broker.partition.common.PartitionId;
 import io.millrace.broker.partition.common.PartitionSettings;
 import io.millrace.broker.raft.RaftMember;
-import io.millrace.broker.raft.message.StoredHealth;
 import io.millrace.broker.raft.storage.HardStateStore;
 import io.millrace.broker.replica.ReplicaSpec;
 import io.millrace.common.ErrorCode;
@@ -177,7 +175,9 @@ public final class LocalPartitions implements LocalReplicas, PartitionLookup {
   private void createDirectory(ReplicaId id) throws IOException {
     if (id.generation() > 0) {
       // Persist this first. Otherwise the empty directory would look like an initial voter's.
-      hardState.damage(id.raftGroupName()).joining("joining the partition; the log has not been copied yet");
+      hardState
+          .damage(id.raftGroupName())
+          .joining("joining the partition; the log has not been copied yet");
     }
     directories.create(id);
   }
@@ -338,7 +338,9 @@ public final class LocalPartitions implements LocalReplicas, PartitionLookup {
     if (!hardState.contains(id.raftGroupName())) {
       return false;
     }
-    hardState.damage(id.raftGroupName()).lostEntries("the replica directory or its identity file was missing or corrupt");
+    hardState
+        .damage(id.raftGroupName())
+        .lostEntries("the replica directory or its identity file was missing or corrupt");
     directories.create(id);
     return true;
   }

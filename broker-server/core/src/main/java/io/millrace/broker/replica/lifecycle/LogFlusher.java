@@ -1,10 +1,10 @@
 package io.millrace.broker.replica.lifecycle;
 
-import io.millrace.broker.log.LogConfig;
 import static java.util.Objects.requireNonNull;
 
 import io.millrace.broker.common.Platform;
 import io.millrace.broker.log.FsyncPolicy;
+import io.millrace.broker.log.LogConfig;
 import io.millrace.broker.log.PartitionLog;
 import io.millrace.broker.log.RecoveryPoint;
 import io.millrace.broker.raft.storage.HardStateStore;

@@ -1,12 +1,9 @@
 package io.millrace.broker.replica.lifecycle;
 
 import io.millrace.broker.cluster.message.LowerFloor;
+import io.millrace.broker.cluster.metadata.MetadataRaftGroup;
 import io.millrace.broker.cluster.metadata.state.FloorDecision;
 import io.millrace.broker.cluster.metadata.state.PartitionEntry;
-import io.millrace.broker.raft.storage.LogEnd;
-import io.millrace.broker.replica.repair.GroupMetadata;
-import org.jspecify.annotations.Nullable;
-import io.millrace.broker.cluster.metadata.MetadataRaftGroup;
 import io.millrace.broker.cluster.metadata.state.RaftGroupId;
 import io.millrace.broker.datadir.DataDirectory;
 import io.millrace.broker.datadir.DataLayout;
@@ -19,11 +16,14 @@ import io.millrace.broker.log.segment.LogIdentity;
 import io.millrace.broker.raft.RaftGroup;
 import io.millrace.broker.raft.RaftMember;
 import io.millrace.broker.raft.ReplicaStateMachine;
+import io.millrace.broker.raft.storage.LogEnd;
 import io.millrace.broker.replica.ReplicaSpec;
+import io.millrace.broker.replica.repair.GroupMetadata;
 import java.io.IOException;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.Executor;
+import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 

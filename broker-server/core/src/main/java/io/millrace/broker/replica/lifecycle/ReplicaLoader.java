@@ -1,7 +1,5 @@
 package io.millrace.broker.replica.lifecycle;
 
-import io.millrace.broker.raft.storage.Damage;
-import io.millrace.broker.raft.storage.LogEnd;
 import static java.util.Objects.requireNonNull;
 
 import io.millrace.broker.common.Mark;
@@ -19,8 +17,10 @@ import io.millrace.broker.raft.message.Checkpoint;
 import io.millrace.broker.raft.message.StoredHealth;
 import io.millrace.broker.raft.storage.CheckpointStore;
 import io.millrace.broker.raft.storage.ConfigurationHistory;
+import io.millrace.broker.raft.storage.Damage;
 import io.millrace.broker.raft.storage.HardState;
 import io.millrace.broker.raft.storage.HardStateStore;
+import io.millrace.broker.raft.storage.LogEnd;
 import io.millrace.broker.raft.storage.ReplicaFiles;
 import io.millrace.broker.replica.ReplicaSpec;
 import io.millrace.broker.replica.repair.TermCheck;

@@ -1,31 +1,19 @@
 package io.millrace.broker.replica.lifecycle;
 
-import io.millrace.broker.replica.repair.GroupMetadata;
-import io.millrace.broker.cluster.metadata.state.PartitionEntry;
-import io.millrace.broker.raft.storage.Damage;
 import static java.util.Objects.requireNonNull;
 
 import io.micrometer.core.instrument.MeterRegistry;
-import io.micrometer.core.instrument.Timer;
-import io.millrace.broker.common.ControlLoop;
+import io.millrace.broker.cluster.metadata.state.PartitionEntry;
 import io.millrace.broker.common.FatalErrorHandler;
 import io.millrace.broker.common.Mark;
-import io.millrace.broker.common.Meters;
 import io.millrace.broker.common.Platform;
 import io.millrace.broker.common.Probe;
-import io.millrace.broker.io.DiskSpace;
-import io.millrace.broker.io.RateThrottler;
-import io.millrace.broker.log.FsyncPolicy;
 import io.millrace.broker.log.LogConfig;
-import io.millrace.broker.log.PartitionLog;
 import io.millrace.broker.log.segment.CorruptLogException;
-import io.millrace.broker.peer.PeerClient;
-import io.millrace.broker.peer.PeerSymptoms;
-import io.millrace.broker.raft.RaftSettings;
 import io.millrace.broker.raft.StateMachineFactory;
 import io.millrace.broker.raft.election.ElectionDriver;
-import io.millrace.broker.raft.message.LastEntry;
 import io.millrace.broker.raft.message.StoredHealth;
+import io.millrace.broker.raft.storage.Damage;
 import io.millrace.broker.raft.storage.HardState;
 import io.millrace.broker.raft.storage.HardStateStore;
 import io.millrace.broker.raft.storage.ReplicaFiles;
@@ -34,12 +22,10 @@ import io.millrace.broker.replica.Replica;
 import io.millrace.broker.replica.ReplicaSpec;
 import io.millrace.broker.replica.ReplicaWiring;
 import io.millrace.broker.replica.lifecycle.ReplicaSlot.State;
-import io.millrace.broker.replica.repair.NetworkRepairPeers;
-import io.millrace.broker.replica.repair.RepairContext;
+import io.millrace.broker.replica.repair.GroupMetadata;
 import io.millrace.broker.replica.repair.RepairJob;
 import io.millrace.broker.replica.repair.ReplicaSource;
 import io.millrace.broker.replica.repair.Scrubber;
-import io.millrace.protocol.message.PeerPingRequest.Symptom;
 import java.io.IOException;
 import java.util.Collection;
 import java.util.EnumSet;
@@ -51,7 +37,6 @@ import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ScheduledExecutorService;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Consumer;
-import java.util.function.Predicate;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -298,7 +283,8 @@ public final class ReplicaManager implements AutoCloseable {
             || (assignment != null && assignment.replicas().size() > 1);
     var loader =
         new ReplicaLoader(context.disk(), hardState, slot.spec, context.cacheLost(), hasPeers);
-    ReplicaFiles files = loader.load(listenerOf(slot), context.cacheLost() && !slot.powerLossHandled);
+    ReplicaFiles files =
+        loader.load(listenerOf(slot), context.cacheLost() && !slot.powerLossHandled);
     Consumer<String> onFailure =
         reason -> transition(slot, State.RUNNING, 0, () -> replicaFailed(slot, reason));
     try {
@@ -361,7 +347,8 @@ public final class ReplicaManager implements AutoCloseable {
   }
 
   private ReplicaLogListener listenerOf(ReplicaSlot slot) {
-    return new ReplicaLogListener(hardState, slot.spec, slot.factory()::segmentClosed, disk::synced);
+    return new ReplicaLogListener(
+        hardState, slot.spec, slot.factory()::segmentClosed, disk::synced);
   }
 
   private void repairCompleted(ReplicaSlot slot, RepairJob job) {

@@ -1,12 +1,12 @@
 package io.millrace.broker.replica.lifecycle;
 
-import io.millrace.broker.replica.repair.GroupMetadata;
 import static java.util.Objects.requireNonNull;
 
 import io.millrace.broker.common.Backoff;
 import io.millrace.broker.raft.StateMachineFactory;
 import io.millrace.broker.replica.Replica;
 import io.millrace.broker.replica.ReplicaSpec;
+import io.millrace.broker.replica.repair.GroupMetadata;
 import io.millrace.broker.replica.repair.RepairJob;
 import java.util.concurrent.locks.Lock;
 import java.util.concurrent.locks.ReentrantLock;
@@ -67,7 +67,8 @@ final class ReplicaSlot {
 
   long startedNanos;
 
-  ReplicaSlot(ReplicaSpec spec, @Nullable StateMachineFactory factory, @Nullable GroupMetadata metadata) {
+  ReplicaSlot(
+      ReplicaSpec spec, @Nullable StateMachineFactory factory, @Nullable GroupMetadata metadata) {
     this.spec = spec;
     this.factory = factory;
     this.metadata = metadata;

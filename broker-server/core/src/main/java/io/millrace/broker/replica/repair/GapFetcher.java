@@ -1,37 +1,16 @@
 package io.millrace.broker.replica.repair;
 
-import static java.util.Objects.requireNonNull;
-import io.millrace.broker.common.Failure;
-import io.millrace.broker.common.Mark;
-import io.millrace.broker.common.Probe;
-import io.millrace.broker.common.Status;
-import io.millrace.broker.io.DiskSpace;
 import io.millrace.broker.log.BatchEntry;
-import io.millrace.broker.log.ReadableLog;
-import io.millrace.broker.log.repair.CorruptLog;
 import io.millrace.broker.log.repair.SegmentRepair;
 import io.millrace.broker.log.repair.SegmentRepair.Gap;
 import io.millrace.broker.log.repair.SegmentRepair.Plan;
-import io.millrace.broker.log.segment.CorruptLogException;
-import io.millrace.broker.log.segment.SegmentName;
-import io.millrace.broker.raft.message.Checkpoint;
-import io.millrace.broker.raft.message.StoredHealth;
-import io.millrace.broker.raft.storage.HardState;
-import io.millrace.broker.replica.repair.RepairJob.Outcome;
-import io.millrace.protocol.message.PartitionSalvageResponse;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.util.Collections;
-import java.util.Comparator;
 import java.util.Iterator;
 import java.util.List;
-import java.util.NavigableSet;
 import java.util.Optional;
-import java.util.Set;
-import java.util.TreeSet;
 import org.jspecify.annotations.Nullable;
-import org.slf4j.Logger;
-import org.slf4j.LoggerFactory;
 
 /**
  * Fetches the entries of a segment's gaps, which a rebuild requests in ascending order.
@@ -41,46 +20,46 @@ import org.slf4j.LoggerFactory;
  */
 final class GapFetcher implements SegmentRepair.EntrySource {
 
-    private final RepairTarget target;
-    private final Plan segment;
-    private final List<PeerLog> peers;
-    private Iterator<BatchEntry> fetched = Collections.emptyIterator();
+  private final RepairTarget target;
+  private final Plan segment;
+  private final List<PeerLog> peers;
+  private Iterator<BatchEntry> fetched = Collections.emptyIterator();
 
-    @SuppressWarnings("NullAway.Init") // Set by the first call to batch, which starts a gap.
-    private PeerLog source;
+  @SuppressWarnings("NullAway.Init") // Set by the first call to batch, which starts a gap.
+  private PeerLog source;
 
-    private long nextOffset;
+  private long nextOffset;
 
-    GapFetcher(RepairTarget target, Plan segment, List<PeerLog> peers) {
-this.target = target;
-      this.segment = segment;
-      this.peers = peers;
-    }
+  GapFetcher(RepairTarget target, Plan segment, List<PeerLog> peers) {
+    this.target = target;
+    this.segment = segment;
+    this.peers = peers;
+  }
 
-    @Override
-    public ByteBuffer batch(long index) throws IOException, InterruptedException {
-      for (Gap gap : segment.gaps()) {
-        if (gap.firstIndex() == index) {
-          source = sourceOf(gap, segment, peers).orElseThrow();
-          nextOffset = gap.firstOffset();
-          fetched = Collections.emptyIterator();
-        }
+  @Override
+  public ByteBuffer batch(long index) throws IOException, InterruptedException {
+    for (Gap gap : segment.gaps()) {
+      if (gap.firstIndex() == index) {
+        source = sourceOf(gap, segment, peers).orElseThrow();
+        nextOffset = gap.firstOffset();
+        fetched = Collections.emptyIterator();
       }
+    }
+    if (!fetched.hasNext()) {
+      long previousTerm = index == source.firstIndex() ? 0 : source.terms().termAt(index - 1);
+      fetched = target.fetch(source, index, previousTerm, nextOffset).iterator();
       if (!fetched.hasNext()) {
-        long previousTerm = index == source.firstIndex() ? 0 : source.terms().termAt(index - 1);
-        fetched = target.fetch(source, index, previousTerm, nextOffset).iterator();
-        if (!fetched.hasNext()) {
-          throw new SourceChangedException(source, "it no longer has entry " + index);
-        }
+        throw new SourceChangedException(source, "it no longer has entry " + index);
       }
-      BatchEntry entry = fetched.next();
-      if (entry.index() != index || entry.term() != source.terms().termAt(index)) {
-        throw RepairTarget.invalidEntry(source, index, "unexpected index or term");
-      }
-      nextOffset = CopiedBatches.offsetAfter(entry.batch());
-      return entry.batch();
     }
-  
+    BatchEntry entry = fetched.next();
+    if (entry.index() != index || entry.term() != source.terms().termAt(index)) {
+      throw RepairTarget.invalidEntry(source, index, "unexpected index or term");
+    }
+    nextOffset = CopiedBatches.offsetAfter(entry.batch());
+    return entry.batch();
+  }
+
   /** Returns a peer that has the segment's witness entry and can read the gap. */
   private static Optional<PeerLog> sourceOf(Gap gap, Plan segment, List<PeerLog> peers) {
     long witness = segment.witnessIndex();
@@ -97,5 +76,4 @@ this.target = target;
         .findFirst()
         .orElse(null);
   }
-
 }

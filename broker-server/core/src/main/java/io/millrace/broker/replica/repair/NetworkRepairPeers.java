@@ -1,6 +1,5 @@
 package io.millrace.broker.replica.repair;
 
-import io.millrace.broker.peer.PeerNetwork;
 import static java.util.Objects.requireNonNull;
 
 import com.google.protobuf.ByteString;
@@ -9,6 +8,7 @@ import com.google.protobuf.Parser;
 import io.millrace.broker.common.FatalErrorHandler;
 import io.millrace.broker.common.Platform;
 import io.millrace.broker.peer.PeerClient;
+import io.millrace.broker.peer.PeerNetwork;
 import io.millrace.broker.raft.message.Checkpoint;
 import io.millrace.protocol.frame.ApiKind;
 import io.millrace.protocol.message.PeerChannel;

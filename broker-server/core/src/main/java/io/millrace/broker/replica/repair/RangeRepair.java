@@ -5,31 +5,20 @@ import static java.util.Objects.requireNonNull;
 import io.millrace.broker.common.Failure;
 import io.millrace.broker.common.Mark;
 import io.millrace.broker.common.Probe;
-import io.millrace.broker.common.Status;
 import io.millrace.broker.io.DiskSpace;
-import io.millrace.broker.log.BatchEntry;
 import io.millrace.broker.log.ReadableLog;
 import io.millrace.broker.log.repair.CorruptLog;
 import io.millrace.broker.log.repair.SegmentRepair;
-import io.millrace.broker.log.repair.SegmentRepair.Gap;
 import io.millrace.broker.log.repair.SegmentRepair.Plan;
 import io.millrace.broker.log.segment.CorruptLogException;
 import io.millrace.broker.log.segment.SegmentName;
-import io.millrace.broker.raft.message.Checkpoint;
-import io.millrace.broker.raft.message.StoredHealth;
 import io.millrace.broker.raft.storage.HardState;
 import io.millrace.broker.replica.repair.RepairJob.Outcome;
 import io.millrace.protocol.message.PartitionSalvageResponse;
 import java.io.IOException;
-import java.nio.ByteBuffer;
-import java.util.Collections;
 import java.util.Comparator;
-import java.util.Iterator;
 import java.util.List;
-import java.util.NavigableSet;
-import java.util.Optional;
 import java.util.Set;
-import java.util.TreeSet;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -253,5 +242,4 @@ final class RangeRepair {
       }
     }
   }
-
 }

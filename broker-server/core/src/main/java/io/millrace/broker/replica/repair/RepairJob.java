@@ -1,16 +1,12 @@
 package io.millrace.broker.replica.repair;
 
-import java.util.List;
-import io.millrace.broker.cluster.message.LowerFloor;
-import io.millrace.broker.cluster.message.LogReport.Condition;
-import io.millrace.broker.cluster.metadata.state.FloorDecision;
-import io.millrace.broker.cluster.metadata.state.MetadataImages;
-import io.millrace.broker.raft.storage.Damage;
-import io.millrace.broker.raft.storage.LogEnd;
-import io.millrace.broker.raft.storage.HardState;
 import static java.util.Objects.requireNonNull;
 
 import com.google.errorprone.annotations.concurrent.GuardedBy;
+import io.millrace.broker.cluster.message.LogReport.Condition;
+import io.millrace.broker.cluster.message.LowerFloor;
+import io.millrace.broker.cluster.metadata.state.FloorDecision;
+import io.millrace.broker.cluster.metadata.state.MetadataImages;
 import io.millrace.broker.common.Mark;
 import io.millrace.broker.common.Platform;
 import io.millrace.broker.common.Probe;
@@ -20,11 +16,15 @@ import io.millrace.broker.log.ReadableLog;
 import io.millrace.broker.log.RecoveryPoint;
 import io.millrace.broker.log.segment.LogFormatException;
 import io.millrace.broker.raft.message.StoredHealth;
+import io.millrace.broker.raft.storage.Damage;
+import io.millrace.broker.raft.storage.HardState;
 import io.millrace.broker.raft.storage.HardStateStore;
+import io.millrace.broker.raft.storage.LogEnd;
 import io.millrace.broker.replica.ReplicaSpec;
 import io.millrace.protocol.message.PartitionSalvageResponse;
 import io.millrace.protocol.message.ResyncStatus;
 import java.io.IOException;
+import java.util.List;
 import java.util.Map;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.locks.ReentrantLock;
@@ -83,7 +83,11 @@ public final class RepairJob {
   private volatile boolean peersLost;
 
   public RepairJob(
-      RepairContext context, ReplicaSpec spec, LogListener listener, RepairPeers peers, GroupMetadata metadata) {
+      RepairContext context,
+      ReplicaSpec spec,
+      LogListener listener,
+      RepairPeers peers,
+      GroupMetadata metadata) {
     this.spec = spec;
     this.hardState = context.hardState();
     this.target = new RepairTarget(context, spec, listener, peers, metadata);
@@ -258,7 +262,8 @@ public final class RepairJob {
 
   /**
    * Lowers the floor to the end of the local log. The metadata leader must have chosen this replica
-   * as the only survivor or, for the metadata group itself, an operator. Has no effect on a joining replica.
+   * as the only survivor or, for the metadata group itself, an operator. Has no effect on a joining
+   * replica.
    */
   public void proceedWithoutPeers() throws IOException {
     if (target.state().isJoining()) {

@@ -1,10 +1,8 @@
 package io.millrace.broker.replica.repair;
 
-import io.millrace.broker.cluster.metadata.state.PartitionEntry;
-import io.millrace.broker.raft.storage.Damage;
-import io.millrace.broker.raft.storage.LogEnd;
 import static java.util.Objects.requireNonNull;
 
+import io.millrace.broker.cluster.metadata.state.PartitionEntry;
 import io.millrace.broker.log.BatchEntry;
 import io.millrace.broker.log.FsyncPolicy;
 import io.millrace.broker.log.LogConfig;
@@ -19,9 +17,10 @@ import io.millrace.broker.log.repair.LogSalvage;
 import io.millrace.broker.log.repair.SegmentRepair;
 import io.millrace.broker.log.segment.CorruptLogException;
 import io.millrace.broker.raft.message.Checkpoint;
-import io.millrace.broker.raft.message.StoredHealth;
 import io.millrace.broker.raft.storage.CheckpointStore;
+import io.millrace.broker.raft.storage.Damage;
 import io.millrace.broker.raft.storage.HardState;
+import io.millrace.broker.raft.storage.LogEnd;
 import io.millrace.broker.replica.ReplicaSpec;
 import io.millrace.protocol.batch.BatchHeader;
 import io.millrace.protocol.message.ReplicaFetchRequest;
@@ -68,7 +67,12 @@ final class RepairTarget {
   private volatile ResyncStatus status = ResyncStatus.newBuilder().setStep("starting").build();
   private volatile boolean cancelled;
 
-  RepairTarget(RepairContext context, ReplicaSpec spec, LogListener listener, RepairPeers peers, GroupMetadata metadata) {
+  RepairTarget(
+      RepairContext context,
+      ReplicaSpec spec,
+      LogListener listener,
+      RepairPeers peers,
+      GroupMetadata metadata) {
     this.metadata = metadata;
     this.context = context;
     this.spec = spec;
@@ -205,8 +209,8 @@ final class RepairTarget {
   }
 
   /**
-   * Returns the log state of each other broker that responds. A retired replica is left out: after a
-   * forced recovery, it may return with later terms of a history that was given up.
+   * Returns the log state of each other broker that responds. A retired replica is left out: after
+   * a forced recovery, it may return with later terms of a history that was given up.
    */
   List<PeerLog> queryPeers() throws IOException, InterruptedException {
     PartitionEntry assignment = metadata.assignment();

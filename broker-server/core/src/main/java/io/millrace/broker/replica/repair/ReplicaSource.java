@@ -1,6 +1,5 @@
 package io.millrace.broker.replica.repair;
 
-import io.millrace.broker.raft.storage.LogEnd;
 import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.millrace.broker.common.Platform;
 import io.millrace.broker.io.Disk;
@@ -15,6 +14,7 @@ import io.millrace.broker.raft.message.ConfigurationAt;
 import io.millrace.broker.raft.message.StoredHealth;
 import io.millrace.broker.raft.storage.CheckpointStore;
 import io.millrace.broker.raft.storage.HardState;
+import io.millrace.broker.raft.storage.LogEnd;
 import io.millrace.broker.replica.Replica;
 import io.millrace.broker.replica.ReplicaSpec;
 import io.millrace.protocol.message.EntryRange;
@@ -33,7 +33,6 @@ import java.util.Map;
 import java.util.Objects;
 import java.util.function.Consumer;
 import java.util.function.Function;
-import java.util.stream.IntStream;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -150,7 +149,8 @@ public final class ReplicaSource {
     ReadableLog log = source.log();
     LogEnd written = CheckpointStore.endOf(disk, log);
     long lastTerm = written.term();
-    // Include unwritten entries, because the requester may have acknowledged them before it stopped.
+    // Include unwritten entries, because the requester may have acknowledged them before it
+    // stopped.
     // Their term is known only if it is the current one.
     long lastIndex =
         lastTerm == source.term() ? Math.max(source.lastIndex(), written.index()) : written.index();

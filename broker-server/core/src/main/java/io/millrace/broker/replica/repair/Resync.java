@@ -1,6 +1,5 @@
 package io.millrace.broker.replica.repair;
 
-import io.millrace.broker.raft.storage.LogEnd;
 import io.millrace.broker.common.Mark;
 import io.millrace.broker.common.Platform;
 import io.millrace.broker.common.Probe;
@@ -13,14 +12,12 @@ import io.millrace.broker.raft.message.Checkpoint;
 import io.millrace.broker.raft.message.StoredHealth;
 import io.millrace.broker.raft.storage.CheckpointStore;
 import io.millrace.broker.raft.storage.HardState;
-import io.millrace.broker.replica.repair.RepairJob.Outcome;
+import io.millrace.broker.raft.storage.LogEnd;
 import java.io.IOException;
 import java.nio.file.Path;
-import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
 import java.util.OptionalLong;
-import java.util.Set;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Predicate;
 import java.util.stream.Stream;
@@ -90,7 +87,9 @@ final class Resync {
     return state.isJoining() || state.health() == StoredHealth.STORED_SUSPECT;
   }
 
-  /** Returns whether a state machine can start from the open log, of which only the tail is lost. */
+  /**
+   * Returns whether a state machine can start from the open log, of which only the tail is lost.
+   */
   boolean isGapFree() throws IOException {
     return target.state().health() == StoredHealth.STORED_SUSPECT && hasStart();
   }
@@ -246,7 +245,8 @@ final class Resync {
 
   /**
    * Installs the source's checkpoint. If the source has none, the state machine will be rebuilt
-   * from index 1, so a local log that starts later and has none either is replaced by a copy of the source's.
+   * from index 1, so a local log that starts later and has none either is replaced by a copy of the
+   * source's.
    */
   private void copyCheckpoint(PeerLog source) throws IOException, InterruptedException {
     PartitionLog log = target.log();

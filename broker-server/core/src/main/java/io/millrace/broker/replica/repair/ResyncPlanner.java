@@ -1,16 +1,9 @@
 package io.millrace.broker.replica.repair;
 
-import io.millrace.broker.raft.storage.LogEnd;
 import io.millrace.broker.log.segment.EpochTable;
-import io.millrace.broker.raft.message.LastEntry;
-import java.util.Collection;
+import io.millrace.broker.raft.storage.LogEnd;
 import java.util.Comparator;
 import java.util.List;
-import java.util.Locale;
-import java.util.Optional;
-import java.util.Set;
-import java.util.TreeSet;
-import java.util.stream.Collectors;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -34,7 +27,8 @@ final class ResyncPlanner {
   static @Nullable PeerLog chooseSource(List<PeerLog> peers, LogEnd needed, boolean lossPermitted) {
     return peers.stream()
         .filter(peer -> peer.present() && peer.end().reaches(needed))
-        .filter(peer -> peer.intact() || peer.joining() || (lossPermitted && peer.corrupt().isEmpty()))
+        .filter(
+            peer -> peer.intact() || peer.joining() || (lossPermitted && peer.corrupt().isEmpty()))
         .max(
             Comparator.comparing(PeerLog::leader)
                 .thenComparing(PeerLog::end)

@@ -1,33 +1,20 @@
 package io.millrace.broker.replica.repair;
 
 import static java.util.Objects.requireNonNull;
+
 import io.millrace.broker.common.Failure;
-import io.millrace.broker.common.Mark;
-import io.millrace.broker.common.Probe;
 import io.millrace.broker.common.Status;
-import io.millrace.broker.io.DiskSpace;
-import io.millrace.broker.log.BatchEntry;
-import io.millrace.broker.log.ReadableLog;
 import io.millrace.broker.log.repair.CorruptLog;
 import io.millrace.broker.log.repair.SegmentRepair;
 import io.millrace.broker.log.repair.SegmentRepair.Gap;
 import io.millrace.broker.log.repair.SegmentRepair.Plan;
-import io.millrace.broker.log.segment.CorruptLogException;
 import io.millrace.broker.log.segment.SegmentName;
 import io.millrace.broker.raft.message.Checkpoint;
-import io.millrace.broker.raft.message.StoredHealth;
-import io.millrace.broker.raft.storage.HardState;
 import io.millrace.broker.replica.repair.RepairJob.Outcome;
 import io.millrace.protocol.message.PartitionSalvageResponse;
 import java.io.IOException;
-import java.nio.ByteBuffer;
-import java.util.Collections;
-import java.util.Comparator;
-import java.util.Iterator;
 import java.util.List;
 import java.util.NavigableSet;
-import java.util.Optional;
-import java.util.Set;
 import java.util.TreeSet;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
@@ -106,15 +93,17 @@ record Salvage(RepairTarget target, long corruptIndex, List<PeerLog> peers, Runn
   }
 
   /** Ends the log before the lost range. Safe to repeat after a crash. */
-  private Outcome discardSuffix(Gap lost)
-      throws IOException, InterruptedException {
+  private Outcome discardSuffix(Gap lost) throws IOException, InterruptedException {
     if (lost.firstOffset() < target.state().lossPermittedFrom()) {
       return target.waitFor(
           "waiting for an operator: only records before offset %s can be kept; see `partition salvage`"
               .formatted(lost.firstOffset()));
     }
     closeLog.run();
-    LOG.warn("{}: salvage is discarding entries from index {}", target.spec.displayName(), lost.firstIndex());
+    LOG.warn(
+        "{}: salvage is discarding entries from index {}",
+        target.spec.displayName(),
+        lost.firstIndex());
     NavigableSet<Long> firstIndexes = new TreeSet<>(target.segments.segments());
     Long nextSegment = firstIndexes.ceiling(lost.firstIndex());
     if (nextSegment != null) {
@@ -125,13 +114,14 @@ record Salvage(RepairTarget target, long corruptIndex, List<PeerLog> peers, Runn
       return target.waitFor("cannot be salvaged: " + error.message());
     }
     target.checkpoints().quarantineAbove(lost.firstIndex() - 1);
-    target.damage().lostEntries("an operator discarded the records from offset " + lost.firstOffset());
+    target
+        .damage()
+        .lostEntries("an operator discarded the records from offset " + lost.firstOffset());
     return Outcome.CONTINUE;
   }
 
   /** Rebuilds a segment up to the lost range. */
-  private Status truncateSegment(Gap lost)
-      throws IOException, InterruptedException {
+  private Status truncateSegment(Gap lost) throws IOException, InterruptedException {
     boolean corruptTail = lost.firstIndex() == lost.nextIndex();
     Plan segment = target.segments.plan(corruptTail ? lost.firstIndex() - 1 : lost.firstIndex());
     if (segment == null || segment.header() == null) {
@@ -157,7 +147,10 @@ record Salvage(RepairTarget target, long corruptIndex, List<PeerLog> peers, Runn
       return target.waitFor(step.formatted(start.baseOffset(), oldStartOffset));
     }
     closeLog.run();
-    LOG.warn("{}: salvage is discarding records before offset {}", target.spec.displayName(), start.baseOffset());
+    LOG.warn(
+        "{}: salvage is discarding records before offset {}",
+        target.spec.displayName(),
+        start.baseOffset());
     // Move the corrupt index first, so that it names an existing entry after any crash.
     target.damage().corrupt(start.firstIndex(), target.state().reason());
     target.salvage.quarantineBefore(start);
@@ -183,5 +176,4 @@ record Salvage(RepairTarget target, long corruptIndex, List<PeerLog> peers, Runn
         ? new SegmentName(lost.firstOffset(), lost.firstIndex())
         : first;
   }
-
 }

@@ -7,7 +7,7 @@ import org.junit.jupiter.api.Test;
 
 class ReplicaSlotTest {
 
-  private final ReplicaSlot slot = new ReplicaSlot(null, null);
+  private final ReplicaSlot slot = new ReplicaSlot(null, null, null);
 
   @Test
   void backoffResetsOnlyAfterLongUptime() {

@@ -1,15 +1,13 @@
 package io.millrace.broker.replica.repair;
 
-import io.millrace.broker.cluster.message.LowerFloor;
-import io.millrace.broker.cluster.metadata.state.FloorDecision;
-import io.millrace.broker.cluster.metadata.state.PartitionEntry;
-import io.millrace.broker.cluster.metadata.state.ReplicaEntry;
-import io.millrace.broker.raft.storage.LogEnd;
-import java.util.stream.IntStream;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatIOException;
 
 import com.google.protobuf.ByteString;
+import io.millrace.broker.cluster.message.LowerFloor;
+import io.millrace.broker.cluster.metadata.state.FloorDecision;
+import io.millrace.broker.cluster.metadata.state.PartitionEntry;
+import io.millrace.broker.cluster.metadata.state.ReplicaEntry;
 import io.millrace.broker.io.DiskSpace;
 import io.millrace.broker.io.KillPoints;
 import io.millrace.broker.io.RateThrottler;
@@ -34,6 +32,7 @@ import io.millrace.broker.raft.message.StoredHealth;
 import io.millrace.broker.raft.storage.CheckpointStore;
 import io.millrace.broker.raft.storage.HardState;
 import io.millrace.broker.raft.storage.HardStateStore;
+import io.millrace.broker.raft.storage.LogEnd;
 import io.millrace.broker.raft.storage.SmallHardState;
 import io.millrace.broker.replica.ReplicaSpec;
 import io.millrace.protocol.batch.ControlBatch;
@@ -46,6 +45,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.TreeMap;
 import java.util.UUID;
+import java.util.stream.IntStream;
 
 /** Repairs a faulty replica across any number of crashes and verifies the result. */
 final class RepairScenario implements KillPoints.Scenario {
@@ -118,7 +118,9 @@ final class RepairScenario implements KillPoints.Scenario {
 
   PartitionEntry assignment =
       new PartitionEntry(
-          IntStream.of(1, LEADER, 3).mapToObj(id -> new ReplicaEntry(id, new UUID(1, id), 0, true)).toList());
+          IntStream.of(1, LEADER, 3)
+              .mapToObj(id -> new ReplicaEntry(id, new UUID(1, id), 0, true))
+              .toList());
 
   RepairScenario(Kind kind, long seed) {
     this.kind = kind;
@@ -354,8 +356,7 @@ final class RepairScenario implements KillPoints.Scenario {
         disk.lose(segments.get(0));
         hardState.damage(GROUP).lostEntries("no checkpoint can be read");
       }
-      case TAIL, OTHER_TAIL, FLIPPED_TERM, FAR_BEHIND ->
-          hardState.damage(GROUP).lostTail("power");
+      case TAIL, OTHER_TAIL, FLIPPED_TERM, FAR_BEHIND -> hardState.damage(GROUP).lostTail("power");
 
       case DIVERGED -> hardState.damage(GROUP).lostEntries("divergence");
       case REPLACED ->

@@ -1,12 +1,10 @@
 package io.millrace.broker.replica.repair;
 
-import io.millrace.broker.raft.storage.LogEnd;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import io.millrace.broker.log.segment.EpochTable;
-import io.millrace.broker.raft.message.LastEntry;
+import io.millrace.broker.raft.storage.LogEnd;
 import io.millrace.protocol.message.CompactedInfo;
-import io.millrace.protocol.message.ReplicaStateResponse;
 import java.util.ArrayList;
 import java.util.List;
 import net.jqwik.api.Arbitraries;
@@ -37,7 +35,8 @@ class ResyncPlannerTest {
         List.of(),
         false,
         0,
-        CompactedInfo.getDefaultInstance(), 0);
+        CompactedInfo.getDefaultInstance(),
+        0);
   }
 
   private static PeerLog choose(LogEnd needed, PeerLog... peers) {
@@ -68,7 +67,8 @@ class ResyncPlannerTest {
     PeerLog salvaged = peer(2, false, false, 0, 9, 2);
 
     assertThat(choose(LogEnd.EMPTY, salvaged)).isNull();
-    assertThat(ResyncPlanner.chooseSource(List.of(salvaged), LogEnd.EMPTY, true)).isEqualTo(salvaged);
+    assertThat(ResyncPlanner.chooseSource(List.of(salvaged), LogEnd.EMPTY, true))
+        .isEqualTo(salvaged);
   }
 
   /** Generates two logs with a common prefix and different terms after it. */
@@ -91,8 +91,7 @@ class ResyncPlannerTest {
     long ownFirst = Math.min(ownDropped, mine.size()) + 1;
     long sourceFirst = Math.min(sourceDropped, its.size()) + 1;
     ResyncPlanner.LocalLog local =
-        new ResyncPlanner.LocalLog(
-            true, ownFirst, mine.size(), table(mine, ownFirst));
+        new ResyncPlanner.LocalLog(true, ownFirst, mine.size(), table(mine, ownFirst));
     PeerLog source =
         new PeerLog(
             2,
@@ -109,7 +108,8 @@ class ResyncPlannerTest {
             List.of(),
             false,
             0,
-            CompactedInfo.getDefaultInstance(), 0);
+            CompactedInfo.getDefaultInstance(),
+            0);
 
     long keep = ResyncPlanner.lastCommonIndex(local, source);
     long first = Math.max(ownFirst, sourceFirst);

@@ -1,11 +1,11 @@
 package io.millrace.broker.replica.repair;
 
-import io.millrace.broker.cluster.metadata.state.ReplicaEntry;
-import java.util.List;
-import java.util.UUID;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
+import io.millrace.broker.cluster.metadata.state.ReplicaEntry;
+import java.util.List;
+import java.util.UUID;
 import org.junit.jupiter.api.Test;
 
 /** Tests the situations in which a resync must not complete yet. */

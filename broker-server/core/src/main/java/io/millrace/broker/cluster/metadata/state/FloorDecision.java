@@ -4,22 +4,19 @@ import io.millrace.broker.cluster.message.LogReport;
 import io.millrace.broker.cluster.message.LogReport.Condition;
 import io.millrace.broker.cluster.message.LowerFloor;
 import io.millrace.broker.raft.storage.LogEnd;
+import java.util.Comparator;
 import java.util.Set;
 import java.util.TreeSet;
-import java.util.stream.Stream;
-import java.util.stream.Collectors;
-import io.millrace.broker.raft.RaftMember;
-import java.util.ArrayList;
-import java.util.Comparator;
-import java.util.List;
 import java.util.function.Predicate;
+import java.util.stream.Collectors;
+import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
 /**
  * Whether a damaged replica may lower its floor to the end of the best log that is left.
  *
- * <p>The replica asks when no log that it can find reaches its floor. Any other replica may have the
- * last copy of an entry that it has acknowledged, so all of them must have answered. Only the
+ * <p>The replica asks when no log that it can find reaches its floor. Any other replica may have
+ * the last copy of an entry that it has acknowledged, so all of them must have answered. Only the
  * metadata leader is sure to know them all: its assignment includes every member, also during a
  * move. Whether the others could elect a leader is not always known, so it changes only the words.
  */

@@ -2,13 +2,13 @@ package io.millrace.broker.cluster.metadata.transition;
 
 import io.millrace.broker.cluster.message.LogReport;
 import io.millrace.broker.cluster.message.LowerFloor;
-import io.millrace.broker.cluster.metadata.state.FloorDecision;
-import io.millrace.broker.cluster.metadata.state.AcceptedLoss;
-import io.millrace.broker.cluster.metadata.state.RaftGroupId;
 import io.millrace.broker.cluster.message.ReplicaReport;
+import io.millrace.broker.cluster.metadata.state.AcceptedLoss;
+import io.millrace.broker.cluster.metadata.state.FloorDecision;
 import io.millrace.broker.cluster.metadata.state.MetadataState;
 import io.millrace.broker.cluster.metadata.state.MetadataState.Draft;
 import io.millrace.broker.cluster.metadata.state.PartitionEntry;
+import io.millrace.broker.cluster.metadata.state.RaftGroupId;
 import io.millrace.broker.cluster.metadata.state.ReplicaEntry;
 import io.millrace.broker.cluster.metadata.state.ReplicaId;
 import io.millrace.broker.cluster.metadata.state.TopicEntry;

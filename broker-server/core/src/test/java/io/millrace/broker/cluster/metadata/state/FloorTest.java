@@ -74,7 +74,8 @@ class FloorTest {
   }
 
   /** Visits each group that begins with these replicas, in one order of the others. */
-  private static void extend(List<Replica> group, List<Replica> kinds, Consumer<List<Replica>> visit) {
+  private static void extend(
+      List<Replica> group, List<Replica> kinds, Consumer<List<Replica>> visit) {
     visit.accept(group);
     for (int i = 0; i < kinds.size() && group.size() < 5; i++) {
       group.add(kinds.get(i));
@@ -137,11 +138,14 @@ class FloorTest {
   @Test
   void recordsBelowThePermittedOffsetAreNotGivenUp() {
     var assignment = new PartitionEntry(List.of(new ReplicaEntry(0, new UUID(1, 0), 0, true)));
-    var request = LowerFloor.newBuilder().setOwn(report(0, new Replica(1, Condition.LOST_PROMISED, true)));
+    var request =
+        LowerFloor.newBuilder().setOwn(report(0, new Replica(1, Condition.LOST_PROMISED, true)));
 
-    assertThat(FloorDecision.decide(assignment, any -> true, request.setLossPermittedFrom(3).build()))
+    assertThat(
+            FloorDecision.decide(assignment, any -> true, request.setLossPermittedFrom(3).build()))
         .isInstanceOf(FloorDecision.Lower.class);
-    assertThat(FloorDecision.decide(assignment, any -> true, request.setLossPermittedFrom(4).build()))
+    assertThat(
+            FloorDecision.decide(assignment, any -> true, request.setLossPermittedFrom(4).build()))
         .asString()
         .contains("only records before offset 3 can be kept");
   }
