@@ -706,7 +706,7 @@ class JournalTest {
   void segmentsCannotReplaceTheJournalAfterTheirVolumeWasMountedAgain() throws Exception {
     var disk = new SimulatedDisk(1);
     Path directory = Path.of("/data");
-    disk.createDirectory(directory);
+    disk.createDirectory(directory.resolve("raft"));
     var marker = new JournalMarker(disk, directory);
     marker.create();
     disk.restart();

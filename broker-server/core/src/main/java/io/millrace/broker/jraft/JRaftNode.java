@@ -189,9 +189,10 @@ public final class JRaftNode implements RaftNode {
     }
   }
 
+  /** Avoids JRaft's own getter, which takes the node lock and fails once the node has stopped. */
   @Override
   public long lastIndex() {
-    return impl.getLastLogIndex();
+    return NodeHooks.lastLogId(impl).getIndex();
   }
 
   @Override
