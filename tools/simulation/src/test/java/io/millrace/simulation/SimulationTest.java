@@ -116,10 +116,14 @@ class SimulationTest {
   @Test
   void flippedTermLosesNoRecordAfterAPowerLoss() throws InterruptedException {
     String steps = repeated(3, "corrupt:171:0:overlap,power_loss:3:10:recover");
-    // Only with fsync=always does the power loss come before the repair. No tail is unsynced then.
-    checkUntil(
-        reaches(Mark.IMPOSSIBLE_TERM).and(reaches(Mark.UNSYNCED_TAIL).negate()),
-        seed -> schedule(seed, steps, Set.of()));
+    // Only with fsync=always does the power loss come before the repair, and no tail is unsynced.
+    // The recovery point then exposes the flip, so it is repaired as corruption.
+    for (long first = 0; first < 200; first += 20) {
+      long offset = first;
+      checkUntil(
+          reaches(Mark.CORRUPTION).and(reaches(Mark.UNSYNCED_TAIL).negate()),
+          seed -> schedule(offset + seed, steps, Set.of()));
+    }
   }
 
   /** No log reaches a floor, so the metadata leader must compare them all. */

@@ -1,5 +1,6 @@
 package io.millrace.broker.io;
 
+import io.millrace.broker.common.Platform;
 import static java.util.Objects.requireNonNull;
 
 import java.io.IOException;
@@ -22,8 +23,7 @@ public class LocalDisk implements Disk {
   private static final Path LINUX_DEVICES = Path.of("/sys/dev/block");
   private static final int BOOT_ID_WAIT_SECONDS = 5;
 
-  /** Tells this process from all others since the boot. A pid would repeat in a container. */
-  private static final long PROCESS_ID = System.nanoTime();
+  private static final long PROCESS_ID = Platform.current().random().nextLong();
 
   private final WriteBufferPool writeBuffers =
       new WriteBufferPool(WriteBufferPool.DEFAULT_COUNT, WriteBufferPool.DEFAULT_BYTES);

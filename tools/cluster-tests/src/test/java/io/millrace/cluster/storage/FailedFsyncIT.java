@@ -64,9 +64,10 @@ class FailedFsyncIT {
       ReplicaStatus replica =
           await(
               cluster,
-              "caught up",
-              r -> r.getHealth() == ReplicaHealth.HEALTH_OK && r.getLogEndOffset() == 40);
-      assertThat(replica.getRecovery()).contains("repaired after").containsIgnoringCase("fsync");
+              "repaired and caught up",
+              r -> r.getRecovery().contains("repaired after") && r.getLogEndOffset() == 40);
+      assertThat(replica.getHealth()).isEqualTo(ReplicaHealth.HEALTH_OK);
+      assertThat(replica.getRecovery()).containsIgnoringCase("fsync");
     }
   }
 

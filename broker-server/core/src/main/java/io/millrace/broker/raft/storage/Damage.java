@@ -102,7 +102,7 @@ public final class Damage {
         group,
         record -> {
           set(record, StoredHealth.STORED_SUSPECT, reason);
-          if (floor != null && !record.hasFloor()) {
+          if (floor != null) {
             setFloor(record, floor);
           }
           if (syncFailedAfter != null) {
@@ -133,9 +133,9 @@ public final class Damage {
   }
 
   /**
-   * Lowers the floor, unless it is that low already. The caller needs one of two proofs: a
-   * confirmed leader has proposed no later entry, or the metadata leader has accepted the loss of
-   * later ones.
+   * Lowers the floor, unless it is that low already. The caller must know that the replica has
+   * acknowledged no later entry, from a confirmed leader or from a log whose tail is intact. Otherwise
+   * the metadata leader must have accepted the loss of later entries.
    */
   public void lowerFloor(LogEnd to) throws IOException {
     store.updateIf(() -> !to.reaches(state().floor()), group, record -> setFloor(record, to));

@@ -72,7 +72,9 @@ final class RangeRepair {
     }
     List<PeerLog> peers = target.queryPeers();
     if (isCompactedOnPeer(peers)) {
-      reopen();
+      if (reopen() == Outcome.DONE) {
+        target.damage().lostTail(state.reason()); // The resync copies the file.
+      }
       return Outcome.CONTINUE;
     }
     Plan segment = inspect(peers);
@@ -191,7 +193,7 @@ final class RangeRepair {
       target.damage().lostTail("an fsync failed and the log was truncated");
       return Outcome.CONTINUE;
     }
-    target.damage().lostTail(target.state().reason(), target.end(), null);
+    target.damage().lowerFloor(target.end());
     return Outcome.DONE;
   }
 
