@@ -207,8 +207,14 @@ public final class ClusterOperations {
    */
   public CompletableFuture<RecoverGroupResponse> recoverGroup(
       int brokerId, RecoverGroupRequest request) {
-    return toBroker(
-        brokerId, Api.RECOVER_GROUP, ctx -> request.toBuilder().setContext(ctx).build());
+    RequestDriver.Request withContext = ctx -> request.toBuilder().setContext(ctx).build();
+    // A broker whose metadata replica is damaged lists no brokers, not even itself.
+    return viewWith(brokerId)
+        .thenCompose(
+            known ->
+                known.brokers().isEmpty()
+                    ? changeMetadata(Api.RECOVER_GROUP, withContext)
+                    : toBroker(brokerId, Api.RECOVER_GROUP, withContext));
   }
 
   /** Quarantines a replica's data and starts a resync. The other replicas must form a majority. */

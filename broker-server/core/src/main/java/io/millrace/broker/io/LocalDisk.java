@@ -1,8 +1,8 @@
 package io.millrace.broker.io;
 
-import io.millrace.broker.common.Platform;
 import static java.util.Objects.requireNonNull;
 
+import io.millrace.broker.common.Platform;
 import java.io.IOException;
 import java.io.UncheckedIOException;
 import java.nio.channels.FileChannel;

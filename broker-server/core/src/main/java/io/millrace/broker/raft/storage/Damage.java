@@ -134,8 +134,8 @@ public final class Damage {
 
   /**
    * Lowers the floor, unless it is that low already. The caller must know that the replica has
-   * acknowledged no later entry, from a confirmed leader or from a log whose tail is intact. Otherwise
-   * the metadata leader must have accepted the loss of later entries.
+   * acknowledged no later entry, from a confirmed leader or from a log whose tail is intact.
+   * Otherwise the metadata leader must have accepted the loss of later entries.
    */
   public void lowerFloor(LogEnd to) throws IOException {
     store.updateIf(() -> !to.reaches(state().floor()), group, record -> setFloor(record, to));

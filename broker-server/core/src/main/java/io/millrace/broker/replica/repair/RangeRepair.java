@@ -19,6 +19,7 @@ import java.io.IOException;
 import java.util.Comparator;
 import java.util.List;
 import java.util.Set;
+import java.util.stream.Collectors;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -110,7 +111,11 @@ final class RangeRepair {
     peers.forEach(peer -> unreachable.remove(peer.broker()));
     if (!unreachable.isEmpty() && !peersLost && !hasLeader(peers)) {
       // Wait even if loss is permitted: these brokers may have the entries.
-      return target.waitFor("waiting: " + reason + "; no response from broker " + unreachable);
+      return target.waitFor(
+          "waiting: "
+              + reason
+              + "; no response from broker "
+              + unreachable.stream().map(String::valueOf).collect(Collectors.joining(", ")));
     }
     return unrepairable(reason, segment, peers);
   }
