@@ -163,7 +163,10 @@ public record ReplicaAdmin(
       throw interrupted();
     }
     if (repair == null || plan == null) {
-      return PartitionSalvageResponse.getDefaultInstance();
+      Replica healthy = replicas.running(request.getGroup());
+      return PartitionSalvageResponse.newBuilder()
+          .setKeptNextOffset(healthy == null ? 0 : healthy.log().logEndOffset())
+          .build();
     }
     if (request.getExecute()) {
       repair.permitLoss(request.getAcceptLossFrom());

@@ -115,7 +115,7 @@ record SurvivingReplicas(
         .orElseThrow(
             () ->
                 ReplicaAdmin.rejected(
-                    "no reachable broker has a log of %s; if all are lost, use `topic delete`",
+                    "no reachable broker has a log of %s; start its brokers. If their disks are lost, only `topic delete` helps, which deletes all partitions of the topic",
                     name));
   }
 

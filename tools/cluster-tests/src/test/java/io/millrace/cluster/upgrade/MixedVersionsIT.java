@@ -100,6 +100,32 @@ class MixedVersionsIT {
     current("partition verify load");
   }
 
+  /** The feature level is still too low for the entry that lowers a floor. */
+  @Test
+  void partitionsWithoutFsyncReturnFromAPowerLossDuringAnUpgrade() throws Exception {
+    released("cluster up --heap 256m --timeout 3m --base-port " + FreePorts.find(3)).finish();
+    for (int replicas : List.of(1, 3)) {
+      run("topic create r%d --partitions 3 --replicas %d --fsync os".formatted(replicas, replicas));
+    }
+    upgrade(1);
+    upgrade(2);
+
+    for (int broker = 1; broker <= 3; broker++) {
+      run("cluster kill " + broker);
+      // Without this file, a broker assumes that its machine has lost power.
+      Files.delete(directory.resolve("home/broker-" + broker + "/data/last-run"));
+    }
+    Running third = released("cluster start 3 --timeout 3m");
+    run("cluster start 1 --timeout 3m");
+    run("cluster start 2 --timeout 3m");
+    third.finish();
+
+    await().untilAsserted(() -> current("cluster status"));
+    assertThat(directory.resolve("home/broker-1/log/broker.log"))
+        .content()
+        .contains("no log reaches");
+  }
+
   private void upgrade(int broker) {
     run("cluster stop %d --timeout 3m".formatted(broker));
     run("cluster start %d --timeout 3m".formatted(broker));

@@ -170,14 +170,18 @@ final class PartitionSalvageCommand extends ClientCommand {
       long kept = -1;
       long from = 0;
       long known = -1;
+      long healthy = 0;
       for (PartitionSalvageResponse each : plans.values()) {
         if (each.getWaiting()) {
           kept = Math.max(kept, each.getKeptNextOffset());
           from = Math.max(from, each.getKeptFromOffset());
           known = Math.max(known, each.getKnownNextOffset());
+        } else {
+          healthy = Math.max(healthy, each.getKeptNextOffset());
         }
       }
-      return kept < 0 ? null : new Loss(kept, from, known);
+      // The waiting replicas copy the end of a healthy one.
+      return kept < 0 ? null : new Loss(from > 0 ? kept : Math.max(kept, healthy), from, known);
     }
 
     /** Returns whether the start of the log is discarded instead of its end. */

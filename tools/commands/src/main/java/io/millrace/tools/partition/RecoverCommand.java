@@ -82,7 +82,7 @@ final class RecoverCommand extends ClientCommand {
 
   @Mixin private DryRun dryRun;
 
-  @Option(names = "--seen", description = "Dismiss the data loss notice of an earlier recovery.")
+  @Option(names = "--seen", description = "Dismiss the notices of a possible data loss.")
   private boolean seen;
 
   @Option(
@@ -167,6 +167,7 @@ final class RecoverCommand extends ClientCommand {
     for (Group group : groups) {
       await(operations().recoverGroup(brokerId, group.newRequest().setSeen(true).build()));
     }
+    progress().step("dismissed the notices of %s", groups.isEmpty() ? "no partition" : groups);
   }
 
   private RecoverGroupResponse request(int brokerId, Group group, String name)

@@ -34,7 +34,7 @@ final class GroupOptions {
   @Option(
       names = "--prefetch",
       paramLabel = "N",
-      description = "Maximum unacknowledged records. Default: 1000, or 2 per worker with --queue")
+      description = "Maximum unacknowledged records. Default: 1000, or 4096 with --queue")
   private Integer prefetch;
 
   @Option(

@@ -23,4 +23,15 @@ class PartitionSalvageCommandTest {
     assertThat(PartitionSalvageCommand.notAcceptedBy(plans, Map.of()))
         .containsExactlyInAnyOrder(1, 3);
   }
+
+  @Test
+  void recordsOfAHealthyReplicaAreKept() {
+    var truncated = WAITS.toBuilder().setKeptNextOffset(2528).setKnownNextOffset(2600).build();
+    var healthy = WAITS_NOT.toBuilder().setKeptNextOffset(3000).build();
+
+    var loss = PartitionSalvageCommand.Loss.of(Map.of(1, healthy, 2, truncated));
+
+    assertThat(loss.text()).isEqualTo("3000 and later, if there were any");
+    assertThat(PartitionSalvageCommand.Loss.of(Map.of(1, healthy))).isNull();
+  }
 }

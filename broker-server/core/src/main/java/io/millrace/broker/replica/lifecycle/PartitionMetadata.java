@@ -29,7 +29,11 @@ record PartitionMetadata(RaftGroupId id, ClusterMetadata metadata) implements Gr
   @Override
   public FloorDecision lowerFloor(LowerFloor reports, LogEnd floor) {
     var request =
-        reports.toBuilder().setTopicId(id.topicBytes()).setPartition(id.partition()).build();
+        reports.toBuilder()
+            .setTopicId(id.topicBytes())
+            .setPartition(id.partition())
+            .setWallMillis(Platform.current().wallMillis())
+            .build();
     FloorDecision local = decideLocally(request);
     if (!(local instanceof FloorDecision.Lower expected)) {
       return local;

@@ -94,7 +94,9 @@ record Salvage(RepairTarget target, long corruptIndex, List<PeerLog> peers, Runn
 
   /** Ends the log before the lost range. Safe to repeat after a crash. */
   private Outcome discardSuffix(Gap lost) throws IOException, InterruptedException {
-    if (lost.firstOffset() < target.state().lossPermittedFrom()) {
+    long permitted = target.state().lossPermittedFrom();
+    if (lost.firstOffset() < permitted
+        && peers.stream().noneMatch(peer -> peer.intact() && peer.logEndOffset() >= permitted)) {
       return target.waitFor(
           "waiting for an operator: only records before offset %s can be kept; see `partition salvage`"
               .formatted(lost.firstOffset()));

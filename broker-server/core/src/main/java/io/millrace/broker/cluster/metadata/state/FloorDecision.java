@@ -31,8 +31,8 @@ public sealed interface FloorDecision {
 
     /** Describes the possible loss to an operator. */
     public String notice() {
-      return ("continuing from the best log of the replicas, which ends at entry %d of term %d. Any"
-              + " acknowledged records from offset %d on are lost")
+      return ("replicas have lost the ends of their logs, and the best log ends at entry %d of term"
+              + " %d. If records from offset %d on had been acknowledged by then, they are lost")
           .formatted(best.getLastIndex(), best.getLastTerm(), best.getNextOffset());
     }
   }

@@ -15,6 +15,7 @@ import io.millrace.broker.cluster.metadata.state.TopicEntry;
 import io.millrace.broker.common.RejectedException;
 import io.millrace.broker.common.Uuids;
 import io.millrace.common.ErrorCode;
+import java.time.Instant;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.function.BiFunction;
@@ -107,11 +108,12 @@ final class ReplicaTransitions {
       throw new RejectedException("%s", wait.reason());
     }
     var lower = (FloorDecision.Lower) decision;
-    var loss = new AcceptedLoss(draft.index, id.raftGroupName(), lower.notice());
+    String group = id.raftGroupName();
     if (lower.mayLose()
         && draft.losses.stream()
-            .noneMatch(old -> old.group().equals(loss.group()) && old.text().equals(loss.text()))) {
-      draft.losses.add(loss);
+            .noneMatch(old -> old.group().equals(group) && old.text().endsWith(lower.notice()))) {
+      Instant time = Instant.ofEpochSecond(command.getWallMillis() / 1000);
+      draft.losses.add(new AcceptedLoss(draft.index, group, time + ": " + lower.notice()));
     }
     return lower.best();
   }
