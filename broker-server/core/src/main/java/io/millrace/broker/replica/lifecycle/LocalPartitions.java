@@ -234,7 +234,7 @@ public final class LocalPartitions implements LocalReplicas, PartitionLookup {
             leaders,
             serving,
             () -> changed.accept(id.raftGroupName())),
-        new PartitionMetadata(id.raftGroup(), metadata));
+        new PartitionMetadata(id.raftGroup(), metadata, environment.clock()));
   }
 
   /** Applies the settings that decide which records a partition accepts. */

@@ -13,10 +13,12 @@ import io.millrace.broker.cluster.metadata.state.RaftGroupId;
 import io.millrace.broker.common.Platform;
 import io.millrace.broker.raft.storage.LogEnd;
 import io.millrace.broker.replica.repair.GroupMetadata;
+import io.millrace.broker.time.ClusterClock;
 import org.jspecify.annotations.Nullable;
 
 /** Connects the repair of a partition's replica to the metadata leader. */
-record PartitionMetadata(RaftGroupId id, ClusterMetadata metadata) implements GroupMetadata {
+record PartitionMetadata(RaftGroupId id, ClusterMetadata metadata, ClusterClock clock)
+    implements GroupMetadata {
 
   private static final long COMMAND_MILLIS = 5000;
 
@@ -32,7 +34,7 @@ record PartitionMetadata(RaftGroupId id, ClusterMetadata metadata) implements Gr
         reports.toBuilder()
             .setTopicId(id.topicBytes())
             .setPartition(id.partition())
-            .setWallMillis(Platform.current().wallMillis())
+            .setWallMillis(clock.wallMillis())
             .build();
     FloorDecision local = decideLocally(request);
     if (!(local instanceof FloorDecision.Lower expected)) {
