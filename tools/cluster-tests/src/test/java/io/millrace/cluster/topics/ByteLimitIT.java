@@ -78,6 +78,10 @@ class ByteLimitIT {
         client.producer(ProducerConfig.builder().deliveryTimeout(Duration.ofSeconds(10)).build())) {
       for (int acknowledged = 0; ; acknowledged++) {
         MillraceException rejection = send(producer);
+        // The producer keeps retrying, so its timeout may fall between a retry and its rejection.
+        if (rejection != null && rejection.outcome() == Outcome.UNKNOWN) {
+          rejection = send(producer);
+        }
         if (rejection != null) {
           assertThat(rejection.outcome()).isEqualTo(Outcome.NOT_DONE);
           assertThat(rejection)
