@@ -79,6 +79,9 @@ public final class FailureDetector implements AutoCloseable {
 
   private static final long STALE_NANOS = TimeUnit.MILLISECONDS.toNanos(STALE_MILLIS);
 
+  /** The pings that an outage has held up arrive within this time of its end. */
+  static final long HELD_UP_MILLIS = 1000;
+
   /** A longer gap between ticks means that the local process was paused. */
   static final long OWN_PAUSE_MILLIS = 400;
 
@@ -139,6 +142,7 @@ public final class FailureDetector implements AutoCloseable {
   private final Pinger pinger;
   private final LongSupplier nanoClock;
   private final int silenceMillis;
+  private final long startNanos;
   private volatile @Nullable Listener listener; // Null unless the detector is running.
   private final Map<Integer, Peer> peers = new ConcurrentHashMap<>();
   private volatile long lastTickNanos;
@@ -148,8 +152,9 @@ public final class FailureDetector implements AutoCloseable {
     this.silenceMillis = silenceMillis;
     this.pinger = pinger;
     this.nanoClock = nanoClock;
-    this.lastTickNanos = nanoClock.getAsLong();
-    this.lastPauseNanos = lastTickNanos;
+    this.startNanos = nanoClock.getAsLong();
+    this.lastTickNanos = startNanos;
+    this.lastPauseNanos = startNanos;
   }
 
   /** Returns the configured silence limit. */
@@ -188,6 +193,17 @@ public final class FailureDetector implements AutoCloseable {
         peer.oneWay &= peer.heardNanos - seenNanos >= STALE_NANOS;
       }
     }
+  }
+
+  /**
+   * Returns whether an outage may have held up a ping for over a second. TCP delivers such pings
+   * when the link returns. A ping is younger than the one that it acknowledges, and than this
+   * process. A link that has been up for a second is only slow, and will bring no better ping.
+   */
+  boolean mayBeHeldUp(int brokerId, long seenEpoch, long seenNanos) {
+    long maxAgeNanos = nanoClock.getAsLong() - (seenEpoch == epoch ? seenNanos : startNanos);
+    return TimeUnit.NANOSECONDS.toMillis(maxAgeNanos) > HELD_UP_MILLIS
+        && upMillis(brokerId) < HELD_UP_MILLIS;
   }
 
   /** Records a completed handshake on the control connection. */

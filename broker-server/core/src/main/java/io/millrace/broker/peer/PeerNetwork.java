@@ -271,7 +271,11 @@ public final class PeerNetwork implements AutoCloseable {
   public void pinged(int brokerId, PeerPingRequest ping) {
     symptoms.update(brokerId, ping.getSymptomsList());
     links.update(brokerId, ping.getReachableList());
-    if (ping.getClockMillis() != 0) {
+    // A broker that needs the time would take that of an old ping for the present, and pass it on.
+    boolean awaitsNewerPing =
+        !clock.isSynchronized()
+            && detector.mayBeHeldUp(brokerId, ping.getSeenProcessEpoch(), ping.getSeenNanos());
+    if (ping.getClockMillis() != 0 && !awaitsNewerPing) {
       clock.updatePeer(
           brokerId,
           new ClusterClock.Reading(

@@ -106,6 +106,32 @@ class FailureDetectorTest {
   }
 
   @Test
+  void oldPingIsHeldUpOnlyIfTheLinkHasJustReturned() {
+    connected(2);
+    ticks(1);
+    long beforeOutage = nowNanos;
+    responding.remove(2);
+    ticks(STALE_TICKS);
+    assertThat(detector.mayBeHeldUp(2, ownLife, beforeOutage)).isTrue();
+
+    responding.add(2);
+    ticks(1);
+    assertThat(detector.mayBeHeldUp(2, ownLife, beforeOutage)).isTrue();
+    assertThat(detector.mayBeHeldUp(2, ownLife, nowNanos)).isFalse();
+
+    ticks((int) (FailureDetector.HELD_UP_MILLIS / FailureDetector.PING_INTERVAL_MILLIS));
+    assertThat(detector.mayBeHeldUp(2, ownLife, beforeOutage)).as("on a slow link").isFalse();
+  }
+
+  @Test
+  void pingThatAcknowledgesNothingMayBeAsOldAsThisProcess() {
+    assertThat(detector.mayBeHeldUp(2, 0, 0)).isFalse();
+
+    passMillis(FailureDetector.HELD_UP_MILLIS + 1);
+    assertThat(detector.mayBeHeldUp(2, 0, nowNanos)).isTrue();
+  }
+
+  @Test
   void falseAlarmsDoubleTheSilenceLimitAtMostTwice() {
     connected(2);
     assertThat(isReportedAfterSilenceOf(SILENT_TICKS)).isTrue();
