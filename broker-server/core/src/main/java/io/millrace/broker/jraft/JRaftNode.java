@@ -122,9 +122,16 @@ public final class JRaftNode implements RaftNode {
     }
     var entryGuard = new AppendEntriesGuard(view, parts.failure()::diverged);
     var snapshotGuard = new InstallSnapshotGuard(view);
+    var removedVoter =
+        new RemovedVoter(
+            self.toString(),
+            files.configurations(),
+            () -> NodeHooks.lastLogId(impl),
+            files.log()::termAt);
     transport.add(
         spec.groupId(),
-        new RaftRequestHandler(self, impl, entryGuard, snapshotGuard, context.diskSpace(), view));
+        new RaftRequestHandler(
+            self, impl, entryGuard, snapshotGuard, removedVoter, context.diskSpace(), view));
   }
 
   @Override

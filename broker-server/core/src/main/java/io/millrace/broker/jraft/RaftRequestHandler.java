@@ -37,6 +37,7 @@ record RaftRequestHandler(
     RaftServerService node,
     AppendEntriesGuard guard,
     InstallSnapshotGuard snapshots,
+    RemovedVoter removedVoter,
     DiskSpace diskSpace,
     Observer observer)
     implements RaftMessageHandler {
@@ -70,20 +71,7 @@ record RaftRequestHandler(
       }
     } else if (request instanceof RequestVoteRequest vote) {
       if (accepts(sender, vote.getServerId(), vote.getPeerId(), responder)) {
-        observer.voteRequested(sender, vote);
-        Message response =
-            vote.getPreVote()
-                ? node.handlePreVoteRequest(vote)
-                : node.handleRequestVoteRequest(vote);
-        if (response instanceof RequestVoteResponse answer) {
-          observer.voteAnswered(sender, vote, answer.getGranted());
-          if (answer.getGranted() && !vote.getPreVote()) {
-            Probe.mark(Mark.VOTE);
-            Probe.current()
-                .votes(vote.getGroupId(), vote.getPeerId(), vote.getTerm(), vote.getServerId());
-          }
-        }
-        responder.accept(response);
+        responder.accept(vote(sender, removedVoter.adjust(vote)));
       }
     } else if (request instanceof TimeoutNowRequest timeoutNow) {
       if (accepts(sender, timeoutNow.getServerId(), timeoutNow.getPeerId(), responder)) {
@@ -131,6 +119,21 @@ record RaftRequestHandler(
       }
       responder.accept(response);
     };
+  }
+
+  private Message vote(int sender, RequestVoteRequest vote) {
+    observer.voteRequested(sender, vote);
+    Message response =
+        vote.getPreVote() ? node.handlePreVoteRequest(vote) : node.handleRequestVoteRequest(vote);
+    if (response instanceof RequestVoteResponse answer) {
+      observer.voteAnswered(sender, vote, answer.getGranted());
+      if (answer.getGranted() && !vote.getPreVote()) {
+        Probe.mark(Mark.VOTE);
+        Probe.current()
+            .votes(vote.getGroupId(), vote.getPeerId(), vote.getTerm(), vote.getServerId());
+      }
+    }
+    return response;
   }
 
   private void append(AppendEntriesRequest request, Consumer<Message> responder) {

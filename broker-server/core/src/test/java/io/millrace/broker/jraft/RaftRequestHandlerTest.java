@@ -3,6 +3,7 @@ package io.millrace.broker.jraft;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import com.alipay.sofa.jraft.core.NodeImpl;
+import com.alipay.sofa.jraft.entity.LogId;
 import com.alipay.sofa.jraft.entity.PeerId;
 import com.alipay.sofa.jraft.error.RaftError;
 import com.alipay.sofa.jraft.rpc.RpcRequests.ErrorResponse;
@@ -10,6 +11,7 @@ import com.alipay.sofa.jraft.rpc.RpcRequests.RequestVoteRequest;
 import com.alipay.sofa.jraft.rpc.RpcRequests.RequestVoteResponse;
 import com.google.protobuf.Message;
 import io.millrace.broker.raft.RaftMember;
+import io.millrace.broker.raft.storage.ConfigurationHistory;
 import java.lang.reflect.Proxy;
 import java.util.concurrent.CompletableFuture;
 import org.junit.jupiter.api.Test;
@@ -52,7 +54,9 @@ class RaftRequestHandlerTest {
                 getClass().getClassLoader(),
                 new Class<?>[] {RaftRequestHandler.Observer.class},
                 (proxy, method, arguments) -> null);
-    var messages = new RaftRequestHandler(REPLACEMENT, new Node(), null, null, null, observer);
+    var neverRemoved = new RemovedVoter("", new ConfigurationHistory(), LogId::new, index -> 0);
+    var messages =
+        new RaftRequestHandler(REPLACEMENT, new Node(), null, null, neverRemoved, null, observer);
     var request =
         RequestVoteRequest.newBuilder()
             .setGroupId("g")

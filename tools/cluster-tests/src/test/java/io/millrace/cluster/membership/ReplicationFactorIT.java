@@ -14,9 +14,14 @@ import io.millrace.cluster.replication.SteadyLoad;
 import io.millrace.common.ErrorCode;
 import io.millrace.common.MillraceException;
 import io.millrace.embedded.ClusterFixture;
+import io.millrace.simulation.platform.SimulatedDisk;
+import java.nio.file.Path;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicInteger;
+import java.util.concurrent.locks.LockSupport;
 import java.util.stream.Stream;
 import org.apache.kafka.clients.admin.AdminClient;
 import org.apache.kafka.clients.admin.NewPartitionReassignment;
@@ -179,6 +184,41 @@ class ReplicationFactorIT {
 
       assertThat(awaitReplicas(admin, 1)).isSubsetOf(target);
       assertThat(producer.send(ProducerRecord.of(TOPIC, new byte[1])).join().offset()).isEqualTo(3);
+    }
+  }
+
+  /**
+   * A change writes two entries: the joint configuration, and then the new one. The second write
+   * takes long enough for the followers to get that entry, and then fails.
+   */
+  @Test
+  void leaderThatLosesTheEntryWhichRemovesItsFollowersIsElectedAgain() throws Exception {
+    var disks = Map.of(1, new SimulatedDisk(1), 2, new SimulatedDisk(2), 3, new SimulatedDisk(3));
+    try (ClusterFixture cluster = ClusterFixture.builder().brokers(3).disks(disks::get).start();
+        MillraceClient client = cluster.connect()) {
+      Admin admin = client.admin();
+      admin.createTopic(TopicSpec.of(TOPIC, 1, 3)).join();
+      client.producer().send(ProducerRecord.of(TOPIC, new byte[1])).join();
+      int leader = awaitReplicas(admin, 3).get(0);
+      cluster.moveLeader(TOPIC, 0, leader);
+      Path topics = cluster.dataDirectory(leader).resolve("topics");
+      var writes = new AtomicInteger();
+      disks
+          .get(leader)
+          .failNextWriteTo(
+              file -> {
+                boolean isSegment = file.startsWith(topics) && file.toString().endsWith(".log");
+                boolean fails = isSegment && writes.incrementAndGet() == 2;
+                LockSupport.parkNanos(fails ? TimeUnit.MILLISECONDS.toNanos(300) : 0);
+                return fails;
+              });
+
+      setReplicas(admin, 1);
+
+      assertThat(awaitReplicas(admin, 1)).containsExactly(leader);
+      assertThat(writes).hasValue(2);
+      assertThat(client.producer().send(ProducerRecord.of(TOPIC, new byte[1])).join().offset())
+          .isEqualTo(1);
     }
   }
 

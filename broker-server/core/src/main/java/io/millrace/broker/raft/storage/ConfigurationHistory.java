@@ -95,6 +95,12 @@ public final class ConfigurationHistory {
     return byIndex.get(index);
   }
 
+  /** Returns the last configuration entry below an index, or null if there is none. */
+  public synchronized @Nullable ConfigurationAt before(long index) {
+    Map.Entry<Long, ConfigurationAt> last = byIndex.lowerEntry(index);
+    return last == null ? null : last.getValue();
+  }
+
   /** Returns the entries at or below an index in ascending order. */
   public synchronized List<ConfigurationAt> upTo(long index) {
     return new ArrayList<>(byIndex.headMap(index, true).values());
