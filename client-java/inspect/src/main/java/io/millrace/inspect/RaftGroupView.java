@@ -261,6 +261,9 @@ public final class RaftGroupView {
     if (replica.getRole() == ReplicaRole.ROLE_ERROR) {
       return "has failed" + reason;
     }
+    if (replica.getRole() == ReplicaRole.ROLE_NONE) {
+      return "is not running" + reason;
+    }
     if (leader == null || replica.equals(leader)) {
       return null;
     }

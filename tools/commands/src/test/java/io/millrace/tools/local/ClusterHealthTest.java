@@ -109,6 +109,15 @@ class ClusterHealthTest {
   }
 
   @Test
+  void namesAReplicaThatIsNotRunningAlsoWithoutALeader() {
+    replica(2).setRole(ReplicaRole.ROLE_NONE).setReason("failed to start");
+
+    assertThat(view().problems())
+        .containsExactly(
+            "orders/0: no leader", "orders/0: broker 2 is not running (failed to start)");
+  }
+
+  @Test
   void warnsOfAnExpiringCertificateWithoutFailing() {
     statuses.get(3).addExpiringCertificatesBuilder().setSubject("CN=ca").setFile("ca.pem");
     assertThat(table(false))
