@@ -208,15 +208,12 @@ public final class ClusterOperations {
   public CompletableFuture<RecoverGroupResponse> recoverGroup(
       int brokerId, RecoverGroupRequest request) {
     RequestDriver.Request withContext = ctx -> request.toBuilder().setContext(ctx).build();
-    // A broker whose metadata replica is damaged lists no brokers, not even itself. The request
-    // then
-    // goes to a bootstrap address, and only once, because a repetition would find a leader.
-    var once = new Api<RecoverGroupResponse>(Api.RECOVER_GROUP.kind(), Api.Effect.NON_IDEMPOTENT);
+    // A broker whose metadata replica is damaged lists no brokers, not even itself.
     return viewWith(brokerId)
         .thenCompose(
             known ->
                 known.brokers().isEmpty()
-                    ? changeMetadata(once, withContext)
+                    ? changeMetadata(Api.RECOVER_GROUP, withContext)
                     : toBroker(brokerId, Api.RECOVER_GROUP, withContext));
   }
 

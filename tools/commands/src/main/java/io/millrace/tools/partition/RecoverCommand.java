@@ -148,7 +148,11 @@ final class RecoverCommand extends ClientCommand {
       RecoverGroupResponse done = request(brokerId, group, name);
       progress().step(group + ": " + done.getText());
     }
-    failIf(!skipped.isEmpty());
+    if (!skipped.isEmpty()) {
+      throw new CommandException(
+          "recovered %d of %d partitions; the messages above say why the others were skipped",
+          reports.size(), groups.size());
+    }
   }
 
   private void seen(int brokerId) throws InterruptedException {

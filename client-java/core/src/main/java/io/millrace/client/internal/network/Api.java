@@ -81,7 +81,7 @@ public record Api<R extends Message>(ApiKind kind, Effect effect) {
   public static final Api<DecommissionResponse> DECOMMISSION = idempotent(ApiKind.DECOMMISSION);
   public static final Api<RebuildReplicaResponse> REBUILD_REPLICA =
       idempotent(ApiKind.REBUILD_REPLICA);
-  public static final Api<RecoverGroupResponse> RECOVER_GROUP = idempotent(ApiKind.RECOVER_GROUP);
+  public static final Api<RecoverGroupResponse> RECOVER_GROUP = once(ApiKind.RECOVER_GROUP);
   public static final Api<GroupListResponse> GROUP_LIST = idempotent(ApiKind.GROUP_LIST);
   public static final Api<GroupDescribeResponse> GROUP_DESCRIBE = readOnly(ApiKind.GROUP_DESCRIBE);
   public static final Api<BareResponse> GROUP_RESET = once(ApiKind.GROUP_RESET);
