@@ -164,9 +164,12 @@ public record ReplicaAdmin(
     }
     if (repair == null || plan == null) {
       Replica healthy = replicas.running(request.getGroup());
-      return PartitionSalvageResponse.newBuilder()
-          .setKeptNextOffset(healthy == null ? 0 : healthy.log().logEndOffset())
-          .build();
+      return healthy == null
+          ? PartitionSalvageResponse.getDefaultInstance()
+          : PartitionSalvageResponse.newBuilder()
+              .setKeptNextOffset(healthy.log().logEndOffset())
+              .setKeptLastTerm(healthy.log().termAt(healthy.log().lastIndex()))
+              .build();
     }
     if (request.getExecute()) {
       repair.permitLoss(request.getAcceptLossFrom());

@@ -170,18 +170,25 @@ final class PartitionSalvageCommand extends ClientCommand {
       long kept = -1;
       long from = 0;
       long known = -1;
-      long healthy = 0;
+      long term = 0;
       for (PartitionSalvageResponse each : plans.values()) {
         if (each.getWaiting()) {
           kept = Math.max(kept, each.getKeptNextOffset());
           from = Math.max(from, each.getKeptFromOffset());
           known = Math.max(known, each.getKnownNextOffset());
-        } else {
-          healthy = Math.max(healthy, each.getKeptNextOffset());
+          term = Math.max(term, each.getKeptLastTerm());
         }
       }
-      // The waiting replicas copy the end of a healthy one.
-      return kept < 0 ? null : new Loss(from > 0 ? kept : Math.max(kept, healthy), from, known);
+      if (kept < 0) {
+        return null;
+      }
+      // The waiting replicas copy the end of a healthy one, unless a later term has replaced it.
+      for (PartitionSalvageResponse each : plans.values()) {
+        if (from == 0 && each.getKeptLastTerm() >= term) {
+          kept = Math.max(kept, each.getKeptNextOffset());
+        }
+      }
+      return new Loss(kept, from, known);
     }
 
     /** Returns whether the start of the log is discarded instead of its end. */

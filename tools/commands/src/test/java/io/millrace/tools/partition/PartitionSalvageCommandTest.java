@@ -25,6 +25,16 @@ class PartitionSalvageCommandTest {
   }
 
   @Test
+  void longerLogOfAnEarlierTermIsNotKept() {
+    var damaged = WAITS.toBuilder().setKeptNextOffset(2528).setKeptLastTerm(5).build();
+    var deposed = WAITS_NOT.toBuilder().setKeptNextOffset(3000).setKeptLastTerm(4).build();
+
+    var loss = PartitionSalvageCommand.Loss.of(Map.of(1, deposed, 2, damaged));
+
+    assertThat(loss.keptNextOffset()).isEqualTo(2528);
+  }
+
+  @Test
   void recordsOfAHealthyReplicaAreKept() {
     var truncated = WAITS.toBuilder().setKeptNextOffset(2528).setKnownNextOffset(2600).build();
     var healthy = WAITS_NOT.toBuilder().setKeptNextOffset(3000).build();

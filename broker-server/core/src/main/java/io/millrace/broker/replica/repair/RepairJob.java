@@ -248,7 +248,7 @@ public final class RepairJob {
       if (target.logIfOpen() == null) {
         rangeRepair.describeLoss(plan);
       }
-      return plan.build();
+      return plan.setKeptLastTerm(log.termAt(plan.getKeptNextIndex() - 1)).build();
     } finally {
       lock.unlock();
     }

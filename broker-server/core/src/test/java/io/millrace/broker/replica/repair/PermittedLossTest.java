@@ -29,4 +29,15 @@ class PermittedLossTest {
     scenario.check();
     scenario.died();
   }
+
+  @Test
+  void discardsRecordsBelowPermittedOffsetIfAnIntactPeerReachesThatOffset() throws Exception {
+    RepairScenario scenario = new RepairScenario(RepairScenario.Kind.LOSS_ACCEPTED, 1);
+    scenario.permitLossFrom(scenario.addPeerWithOnlyLaterEntries());
+
+    scenario.start();
+
+    scenario.check();
+    scenario.died();
+  }
 }

@@ -161,26 +161,37 @@ final class RepairScenario implements KillPoints.Scenario {
   }
 
   private LogPeers leading() {
-    return new LogPeers()
-        .put(
-            LEADER,
-            new ReplicaSource(
-                leaderDisk,
-                group ->
-                    new ReplicaSource.Source(
-                        new RaftMember(LEADER, 0).toString(),
-                        false,
-                        ConfigurationAt.getDefaultInstance(),
-                        leader,
-                        true,
-                        true,
-                        LEADER_TERM,
-                        LEADER_TERM,
-                        leader.lastIndex(),
-                        failure -> {
-                          throw new AssertionError(failure);
-                        },
-                        () -> {})));
+    return new LogPeers().put(LEADER, leadersLog(LEADER_TERM));
+  }
+
+  /** With a {@code leaderTerm} of 0, the replica is healthy but no longer leads. */
+  private ReplicaSource leadersLog(long leaderTerm) {
+    return new ReplicaSource(
+        leaderDisk,
+        group ->
+            new ReplicaSource.Source(
+                new RaftMember(LEADER, 0).toString(),
+                false,
+                ConfigurationAt.getDefaultInstance(),
+                leader,
+                true,
+                true,
+                LEADER_TERM,
+                leaderTerm,
+                leader.lastIndex(),
+                failure -> {
+                  throw new AssertionError(failure);
+                },
+                () -> {}));
+  }
+
+  /** Adds a healthy peer whose retention has deleted the lost entries. Returns its end offset. */
+  long addPeerWithOnlyLaterEntries() throws IOException {
+    deleteLeadersFirstSegments();
+    assertThat(leader.firstIndex()).isGreaterThan(lost.nextIndex());
+    peers.put(LEADER, leadersLog(0));
+    lost = null;
+    return leader.logEndOffset();
   }
 
   /** One peer was salvaged after the same corruption; the other never received the entries. */
@@ -553,7 +564,7 @@ final class RepairScenario implements KillPoints.Scenario {
   private long expectedLast() {
     return switch (kind) {
       case CORRUPT -> 50;
-      case LOSS_ACCEPTED -> lost.firstIndex() - 1;
+      case LOSS_ACCEPTED -> lost == null ? ENTRIES : lost.firstIndex() - 1;
       default -> ENTRIES;
     };
   }
