@@ -16,13 +16,16 @@ import io.millrace.broker.peer.FailureDetector;
 import io.millrace.broker.peer.NetworkFaults;
 import io.millrace.broker.peer.PeerNetwork;
 import io.millrace.broker.peer.PeerRequestException;
+import io.millrace.broker.time.ClockFile;
 import io.millrace.broker.time.ClusterClock;
 import io.millrace.protocol.frame.ApiKind;
 import io.millrace.protocol.frame.Frame;
 import io.millrace.protocol.frame.NameResolver;
 import io.millrace.protocol.message.PeerChannel;
+import io.millrace.protocol.message.PeerPingRequest;
 import io.millrace.protocol.message.RaftHeader;
 import io.millrace.protocol.message.RaftResponseHeader;
+import io.millrace.simulation.platform.SimulatedDisk;
 import io.netty.buffer.ByteBufAllocator;
 import io.netty.buffer.Unpooled;
 import io.netty.channel.EventLoopGroup;
@@ -35,12 +38,15 @@ import java.net.InetAddress;
 import java.net.InetSocketAddress;
 import java.net.ServerSocket;
 import java.net.UnknownHostException;
+import java.nio.file.Path;
+import java.time.Duration;
 import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.LinkedBlockingQueue;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicReference;
+import java.util.function.BooleanSupplier;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
 
@@ -184,6 +190,32 @@ class PeerNetworkTest {
       assertThat(timeout.isCancelled()).isFalse();
       timeout.task().run(timeout);
       assertThat(events.take()).isEqualTo("timeout");
+    }
+  }
+
+  @Test
+  void restartedBrokerTakesTheTimeFromAnOldPingOnlyOnceTheLinkIsSteady() throws Exception {
+    try (var network = networkTo(ANY_PORT, HOUR_MILLIS)) {
+      new ClockFile(new SimulatedDisk(1), Path.of("/"), network.clock());
+      var oldPing = PeerPingRequest.newBuilder().setClockMillis(1).setClockSynchronized(true);
+      BooleanSupplier takesTime =
+          () -> {
+            network.pinged(1, oldPing.build());
+            return network.clock().isSynchronized();
+          };
+      // A ping that acknowledges none of this broker's may be as old as the broker.
+      await().pollDelay(Duration.ofMillis(1100)).until(() -> true);
+      assertThat(takesTime.getAsBoolean()).isFalse();
+
+      network.watch(
+          new FailureDetector.Listener() {
+            @Override
+            public void down(int brokerId, String reason) {}
+
+            @Override
+            public void up(int brokerId) {}
+          });
+      await().until(takesTime::getAsBoolean);
     }
   }
 
