@@ -10,22 +10,23 @@ import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Lets a replica that its latest configuration removes vote for a candidate with a shorter log, if
- * that log reaches the joint configuration.
+ * Relaxes the comparison of logs for a voter that has been removed. Such a replica votes for a
+ * candidate with a shorter log, if that log reaches the joint configuration.
  *
- * <p>Raft expects such a replica to campaign itself until its removal is committed (Raft
- * dissertation, section 4.2.2). JRaft's does not, so its log would block every election:
+ * <p>Raft expects a removed replica to campaign itself until its removal is committed (Raft
+ * dissertation, section 4.2.2). In JRaft it never campaigns, so its log would block every election:
  *
  * <pre>
- * replica 1, the leader                        replicas 2 and 3
- * entry 8: from {1, 2, 3} to {1}         -&gt;    store entry 8, which is committed
- * entry 9: {1}                           -&gt;    store entry 9, and never campaign again
+ * replica 1, the leader                         replicas 2 and 3
+ * entry 8: from {1, 2, 3} to {1}          -&gt;    store entry 8, which is committed
+ * entry 9: {1}                            -&gt;    store entry 9, and never campaign again
  * crashes before it has stored entry 9
- * asks for the votes that entry 8 needs  -&gt;    reject it, because their logs are longer
+ * restarts, and needs a vote from 2 or 3  -&gt;    reject it, because their logs are longer
  * </pre>
  *
- * <p>No committed entry can be lost. Each one after entry 8 is on a majority of the new voters, and
- * a candidate that has entry 8 needs such a majority too (Raft section 6).
+ * <p>No committed entry can be lost. Entry 8 is committed, so every log that is at least as up to
+ * date contains it. The candidate therefore needs a majority of the new voters too (Raft section
+ * 6), and each later entry was committed by such a majority.
  *
  * <p>Threading: call it while the replica handles no other request.
  *
