@@ -6,7 +6,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import io.millrace.client.consumer.ConsumerRecord;
 import io.millrace.client.consumer.FailureHeaders;
 import io.millrace.client.consumer.FailureKind;
-import io.millrace.client.internal.handle.RecordDecoder;
+import io.millrace.client.internal.engine.RecordDecoder;
 import io.millrace.client.producer.MessageIds;
 import io.millrace.client.producer.Priority;
 import io.millrace.client.producer.ProducerRecord;

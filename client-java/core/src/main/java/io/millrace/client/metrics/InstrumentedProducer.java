@@ -1,6 +1,6 @@
 package io.millrace.client.metrics;
 
-import io.millrace.client.internal.handle.Measurements;
+import io.millrace.client.internal.engine.Measurements;
 import io.millrace.client.producer.Producer;
 import io.millrace.client.producer.ProducerRecord;
 import io.millrace.client.producer.RecordMetadata;

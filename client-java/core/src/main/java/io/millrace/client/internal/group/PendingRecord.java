@@ -1,9 +1,9 @@
 package io.millrace.client.internal.group;
 
 import io.millrace.client.consumer.ConsumerRecord;
+import io.millrace.client.internal.engine.HeldRecord;
+import io.millrace.client.internal.engine.RecordDecoder;
 import io.millrace.client.internal.fetch.Fetcher;
-import io.millrace.client.internal.handle.HeldRecord;
-import io.millrace.client.internal.handle.RecordDecoder;
 import io.millrace.client.internal.util.Ticks;
 import java.io.IOException;
 import java.lang.ref.WeakReference;

@@ -1,8 +1,8 @@
 package io.millrace.client.internal.queue;
 
 import io.millrace.client.consumer.ConsumerRecord;
+import io.millrace.client.internal.engine.HeldRecord;
 import io.millrace.client.internal.fetch.Fetcher;
-import io.millrace.client.internal.handle.HeldRecord;
 import io.millrace.client.internal.util.Ticks;
 import io.millrace.protocol.message.AcquiredRange;
 import io.millrace.protocol.message.QueuePriority;

@@ -2,9 +2,9 @@ package io.millrace.client.internal.queue;
 
 import io.millrace.client.consumer.ConsumerStats;
 import io.millrace.client.internal.ClientContext;
-import io.millrace.client.internal.handle.Engine;
-import io.millrace.client.internal.handle.Failure;
-import io.millrace.client.internal.handle.RecordDecoder;
+import io.millrace.client.internal.engine.Engine;
+import io.millrace.client.internal.engine.Failure;
+import io.millrace.client.internal.engine.RecordDecoder;
 import io.millrace.client.internal.util.Checks;
 import io.millrace.client.internal.util.SessionLock;
 import io.millrace.client.internal.util.StagedClose;

@@ -2,9 +2,9 @@ package io.millrace.client.internal.queue;
 
 import io.millrace.client.consumer.ConsumerStats;
 import io.millrace.client.internal.ClientContext;
-import io.millrace.client.internal.handle.Handler;
-import io.millrace.client.internal.handle.RecordDecoder;
-import io.millrace.client.internal.handle.Workers;
+import io.millrace.client.internal.engine.Handler;
+import io.millrace.client.internal.engine.RecordDecoder;
+import io.millrace.client.internal.engine.Workers;
 import io.millrace.client.internal.util.StagedClose;
 import io.millrace.client.queue.QueueConsumerConfig;
 import io.millrace.client.queue.QueueRecord;

@@ -4,7 +4,7 @@
  * <p>There is no membership and no assignment. {@code Receiver} leases records from all leaders
  * within one prefetch limit. {@code QueueSession} holds them and keeps their leases alive, and
  * {@code Settler} reports their outcomes in batches. {@link PollingQueueConsumer} and {@link
- * QueueWorkers} pass the records to the application, by the rules of the package {@code handle}.
+ * QueueWorkers} pass the records to the application, by the rules of the package {@code engine}.
  * Start with {@code QueueSession}.
  */
 package io.millrace.client.internal.queue;

@@ -1,4 +1,0 @@
-package io.millrace.client.internal.handle;
-
-/** A condition that delays a consumer's records, and when it began. */
-public record Stall(long sinceNanos, String reason) {}
