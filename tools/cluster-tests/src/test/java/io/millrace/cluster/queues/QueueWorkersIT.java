@@ -218,9 +218,8 @@ class QueueWorkersIT {
     assertThat(sizes).startsWith(300, 1);
   }
 
-  /** With one trial for each claim, the good jobs would wait for 25 minutes. */
   @Example
-  void goodJobsPassARunOfFalseClaimsOfAnOutage() {
+  void goodJobsPassARunOfJobsWhoseDependencyIsDown() {
     String queue = createQueue(1, HOUR, 7);
     send(IntStream.range(0, 303).mapToObj(i -> job(queue, i < 300 ? "bad" : "good" + i)).toList());
     client.subscribeQueue(

@@ -15,8 +15,9 @@ import java.util.Set;
  * The handler calls that one worker makes for a record or a batch. A single record takes one call.
  *
  * <p>A batch that fails permanently is split in halves, which run in order. After an unknown
- * failure, the cause may be a bad record or the dependency. Splitting for a rate limit would turn
- * one refused call into a thousand. So one record runs alone first, as a <em>probe</em>:
+ * failure or an unavailable dependency, the cause may affect one record or all. Splitting for a
+ * rate limit would turn one refused call into a thousand. So one record runs alone first, as a
+ * <em>probe</em>:
  *
  * <pre>
  * a2 is bad                                   the database is down
@@ -61,7 +62,7 @@ final class Attempt<T extends HeldRecord> {
   /** Returns the records of the next call. If there are none, the attempt has ended. */
   List<T> nextCall() {
     if (awaitingResult) {
-      engine.budget.callEnded(parts.getFirst().get(0));
+      engine.callEnded(parts.getFirst().get(0));
     }
     while (!awaitingResult && !parts.isEmpty()) {
       List<T> part = withoutStoppedKeys(parts.pop());
@@ -91,11 +92,7 @@ final class Attempt<T extends HeldRecord> {
   }
 
   void succeeded() {
-    List<T> call = endCall();
-    if (call.size() == records.size()) {
-      engine.succeededAsTaken(call);
-    }
-    finish(call);
+    finish(endCall());
     if (probing) {
       probing = false;
       split(parts.pop());
@@ -105,21 +102,28 @@ final class Attempt<T extends HeldRecord> {
   /** Reports a failure of the whole call. */
   void failed(Failure failure) {
     List<T> call = endCall();
-    FailureKind kind = engine.judge(call, failure);
+    FailureKind kind = failure.kind();
+    engine.callFailed(kind == FailureKind.UNAVAILABLE);
+    boolean mayAffectAll = kind == FailureKind.UNKNOWN || kind == FailureKind.UNAVAILABLE;
     boolean wasProbe = probing;
     probing = false;
-    if (call.size() > 1 && kind == FailureKind.PERMANENT) {
+    if (call.size() == 1 || kind == FailureKind.POSTPONED) {
+      Map<T, Failure> failures = new LinkedHashMap<>();
+      stopKeys(call).forEach(record -> failures.put(record, failure));
+      engine.failed(
+          failure, failures, wasProbe && mayAffectAll ? stopKeys(parts.pop()) : List.of());
+    } else if (!mayAffectAll) {
       split(call);
-    } else if (call.size() > 1 && kind == FailureKind.UNKNOWN) {
+    } else if (kind == FailureKind.UNAVAILABLE
+        && failure.retryAfterNanos() > 0
+        && !call.get(0).isRetry()) {
+      // Only a batch that is refused again is probed, because the probe runs before the pause.
+      engine.failed(failure, Map.of(), stopKeys(call));
+    } else {
       engine.log.warn(
           "failed to process a batch of " + call.size() + " records; trying one of them alone",
           failure.cause());
       probe(call);
-    } else {
-      Map<T, Failure> failures = new LinkedHashMap<>();
-      stopKeys(call).forEach(record -> failures.put(record, failure));
-      boolean batchWaits = wasProbe && kind == FailureKind.UNKNOWN;
-      engine.failed(kind, failures, batchWaits ? stopKeys(parts.pop()) : List.of());
     }
   }
 
@@ -139,18 +143,19 @@ final class Attempt<T extends HeldRecord> {
         byKind.computeIfAbsent(failure.kind(), kind -> new LinkedHashMap<>()).put(record, failure);
       }
     }
-    if (!done.isEmpty()) {
+    if (done.isEmpty()) {
+      engine.callFailed(byKind.keySet().equals(Set.of(FailureKind.UNAVAILABLE)));
+    } else {
       finish(done);
     }
     for (Map<T, Failure> failures : byKind.values()) {
-      Failure first = failures.values().iterator().next();
-      engine.failed(engine.judge(List.copyOf(failures.keySet()), first), failures, List.of());
+      engine.failed(failures.values().iterator().next(), failures, List.of());
     }
   }
 
   private List<T> endCall() {
     awaitingResult = false;
-    engine.budget.callEnded(parts.getFirst().get(0));
+    engine.callEnded(parts.getFirst().get(0));
     return parts.pop();
   }
 

@@ -7,7 +7,6 @@ import io.millrace.client.internal.util.Ticks;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
-import java.util.concurrent.TimeUnit;
 import java.util.function.LongSupplier;
 import java.util.random.RandomGenerator;
 
@@ -17,11 +16,12 @@ import java.util.random.RandomGenerator;
  * <pre>
  * PERMANENT      The record is given up.
  * POSTPONED      The records return later. They use no attempt.
- * UNAVAILABLE    The same, and the {@link CircuitBreaker} pauses the consumer.
- * UNKNOWN        The record uses an attempt and backs off, within the {@link RetryBudget}.
+ * UNKNOWN        The record uses an attempt and backs off.
+ * UNAVAILABLE    The record backs off, and uses no attempt.
  * </pre>
  *
- * <p>Only the breaker and the source's memory hold back a first attempt. {@link Attempt} finds the
+ * <p>The failures of other records may change when a record runs, through the {@link RetryBudget}
+ * and the {@link CircuitBreaker}. They never change what becomes of it. {@link Attempt} finds the
  * record that has failed a batch. Guarded by the session lock.
  *
  * @param <T> how the source tracks a record
@@ -29,53 +29,50 @@ import java.util.random.RandomGenerator;
 public final class Engine<T extends HeldRecord> {
 
   /**
-   * A record uses its last attempts only if it fails alone, and while the retries of others do not
-   * succeed either. Otherwise, a rate limit would dead-letter the good records that it happens to
-   * refuse a few times in a row. A queue delivers the very last attempt alone, so with fewer than
-   * three, one failed probe would doom a record in a long outage.
+   * A record uses its last attempts only if it fails alone. A queue delivers the very last attempt
+   * alone, so with fewer than three, one failed probe would doom a record in a long outage.
    */
   private static final int LAST_ATTEMPTS = 3;
 
-  /** How long the success of a retry shows that failures pass. */
-  private static final long PASSING_NANOS = TimeUnit.SECONDS.toNanos(15);
-
-  public final CircuitBreaker breaker;
-  public final RetryBudget budget;
   public final LongSupplier clock;
   public final RandomGenerator random;
 
   final RecordSource<T> source;
   final RateLimitedLog log;
+  final CircuitBreaker breaker;
 
+  private final RetryBudget budget;
   private final Counters counters;
-  private final long postponeNanos;
+  private final Backoff backoff;
   private boolean paused;
-  private long failuresPassUntilNanos = Long.MIN_VALUE;
 
   /** Creates an engine that follows the client's clock. */
-  public Engine(RecordSource<T> source, Counters counters, RateLimitedLog log, long postponeNanos) {
-    this(source, counters, log, postponeNanos, Ticks::now, Backoff.RANDOM);
+  public Engine(RecordSource<T> source, Counters counters, RateLimitedLog log, Backoff backoff) {
+    this(source, counters, log, backoff, Ticks::now, Backoff.RANDOM);
   }
 
   /**
-   * @param postponeNanos how long a postponed record waits on average
+   * @param backoff how long a record waits for an unavailable dependency. A postponed record waits
+   *     for the longest of these delays.
    */
   public Engine(
       RecordSource<T> source,
       Counters counters,
       RateLimitedLog log,
-      long postponeNanos,
+      Backoff backoff,
       LongSupplier clock,
       RandomGenerator random) {
     this.source = source;
     this.counters = counters;
     this.log = log;
-    this.postponeNanos = postponeNanos;
+    this.backoff = backoff;
     this.clock = clock;
     this.random = random;
-    this.breaker = new CircuitBreaker(random, counters);
+    this.breaker = new CircuitBreaker(counters);
     this.budget = new RetryBudget(breaker);
   }
+
+  // When records run
 
   /** Returns whether the application has paused the consumer. */
   public boolean isPaused() {
@@ -86,20 +83,30 @@ public final class Engine<T extends HeldRecord> {
     this.paused = paused;
   }
 
-  /** Returns false while the application or the breaker pauses the consumer. */
+  /** Returns false while the application or a {@code retryAfter} pauses the consumer. */
   public boolean mayStart() {
-    return !paused && (!breaker.isOpen() || clock.getAsLong() >= breaker.pausedUntilNanos());
+    long pausedUntilNanos = breaker.pausedUntilNanos();
+    return !paused && (pausedUntilNanos == 0 || clock.getAsLong() >= pausedUntilNanos);
+  }
+
+  /** Returns whether an unavailable dependency limits or pauses first attempts too. */
+  public boolean isHeldBack() {
+    return breaker.holdsBack(clock.getAsLong());
+  }
+
+  /** Returns the time before which the retry budget lets no call of a lane start. */
+  public long startNanos(Lane lane) {
+    return budget.startNanos(lane);
+  }
+
+  /** Returns how many calls of a lane the retry budget lets start now. */
+  public int allowance(Lane lane) {
+    return budget.allowance(lane, clock.getAsLong());
   }
 
   /** Returns up to {@code max} records to start now, or none. */
   public List<T> take(int max) {
-    if (!mayStart()) {
-      return List.of();
-    }
-    if (breaker.isOpen()) {
-      source.promoteNewest();
-    }
-    List<T> records = source.take(breaker.limit(max));
+    List<T> records = mayStart() ? source.take(max) : List.of();
     records.forEach(record -> counters.retriedInPlace += record.failures > 0 ? 1 : 0);
     return records;
   }
@@ -109,20 +116,26 @@ public final class Engine<T extends HeldRecord> {
     if (paused) {
       return Ticks.NEVER;
     }
-    return mayStart() ? source.nextTakeNanos(breaker.limit(max)) : breaker.pausedUntilNanos();
+    return mayStart() ? source.nextTakeNanos(max) : breaker.pausedUntilNanos();
   }
 
   /** Notes that the application gets these records in one call. */
   public void callStarted(List<T> records) {
     long now = clock.getAsLong();
     records.forEach(record -> record.startedNanos = now);
-    breaker.callStarted(now);
     budget.callStarted(records.get(0), now);
   }
 
+  /** Notes the end of the call that began with this record, before its result. */
+  public void callEnded(T first) {
+    budget.callEnded(first);
+  }
+
+  // What becomes of records
+
   /** Notes the success of records. The caller stores it. */
   public void succeeded(List<T> records) {
-    breaker.succeeded(records);
+    breaker.responded();
     boolean anyNew = false;
     for (int i = 0; i < records.size() && !anyNew; i++) {
       anyNew = !records.get(i).failedAlone;
@@ -130,84 +143,106 @@ public final class Engine<T extends HeldRecord> {
     budget.succeeded(anyNew);
   }
 
-  /**
-   * Notes that a call has succeeded without being split. A single retry counts only while most new
-   * records fail, or else occasional failures would keep every bad record from ending.
-   */
-  void succeededAsTaken(List<T> records) {
-    if (records.get(0).failures > 0 && (records.size() > 1 || budget.isLimited())) {
-      failuresPassUntilNanos = clock.getAsLong() + PASSING_NANOS;
-    }
+  /** Notes that a polling application has got past its serdes, which is all that can be refused. */
+  public void decoded() {
+    breaker.responded();
   }
 
-  /** Tells the breaker of a failure, and returns the kind as which that failure counts. */
-  FailureKind judge(List<T> records, Failure failure) {
-    if (failure.kind() != FailureKind.UNAVAILABLE) {
-      breaker.responded(records.get(0));
-      return failure.kind();
-    }
-    boolean believed = breaker.refused(records, failure, clock.getAsLong());
-    return believed ? FailureKind.UNAVAILABLE : FailureKind.UNKNOWN;
+  /** Notes an attempt that has failed without an exception. The caller stores that. */
+  public void attemptFailed(T record) {
+    budget.failed(record, Lane.RETRY, clock.getAsLong());
   }
 
   /** Applies the failure of a polling consumer's serde. */
   public void failed(T record, Failure failure) {
-    failed(judge(List.of(record), failure), Map.of(record, failure), List.of());
+    callEnded(record);
+    callFailed(failure.kind() == FailureKind.UNAVAILABLE);
+    failed(failure, Map.of(record, failure), List.of());
+  }
+
+  /** Counts a failed call for the breaker. */
+  void callFailed(boolean refused) {
+    if (refused) {
+      breaker.refused(clock.getAsLong());
+    } else {
+      breaker.responded();
+    }
   }
 
   /**
    * Applies the rule for a kind of failure.
    *
-   * @param failures the records to which the failure is attributed, at most one for each key
+   * @param first the first failure, whose kind the others share
+   * @param failures the records that count as having failed alone, at most one for each key
    * @param batch other records that wait with them, because they were in a batch that has failed
    */
-  void failed(FailureKind kind, Map<T, Failure> failures, List<T> batch) {
-    List<T> records = List.copyOf(failures.keySet());
-    Failure first = failures.values().iterator().next();
-    switch (kind) {
+  void failed(Failure first, Map<T, Failure> failures, List<T> batch) {
+    switch (first.kind()) {
       case PERMANENT -> failures.forEach(this::giveUp);
-      case POSTPONED -> source.defer(records, first, postponement());
-      case UNAVAILABLE -> {
-        log.warn("a dependency is unavailable for " + records.get(0), first.cause());
-        long delayNanos =
-            breaker.isOpen()
-                ? Math.max(0, breaker.pausedUntilNanos() - clock.getAsLong())
-                : Math.max(postponement(), first.retryAfterNanos());
-        source.defer(records, first, delayNanos);
-      }
-      case UNKNOWN -> useAttempts(failures, batch, first);
+      case POSTPONED -> postpone(List.copyOf(failures.keySet()), first);
+      case UNKNOWN -> useAttempts(first, failures, batch);
+      case UNAVAILABLE -> awaitDependency(first, failures, batch);
     }
   }
 
-  /** The jitter keeps the batches that a rate limit has refused from returning all at once. */
-  private long postponement() {
-    return (long) (postponeNanos * random.nextDouble(0.8, 1.2));
+  /** The jitter keeps the batches that a rate limit has postponed from returning all at once. */
+  private void postpone(List<T> records, Failure failure) {
+    records.forEach(record -> record.lane = Lane.RETRY);
+    source.defer(records, failure, backoff.longestNanos(random));
   }
 
-  private void useAttempts(Map<T, Failure> failures, List<T> batch, Failure first) {
-    boolean failuresPass = clock.getAsLong() < failuresPassUntilNanos;
+  private void useAttempts(Failure first, Map<T, Failure> failures, List<T> batch) {
     List<T> retries = new ArrayList<>();
-    List<T> spared = new ArrayList<>();
     failures.forEach(
         (record, failure) -> {
-          budget.failed(record, clock.getAsLong());
-          if (failuresPass && hasOnlyLastAttempts(record)) {
-            spared.add(record);
-          } else if (record.failures + 1 < source.maxAttempts()) {
+          attemptFailed(record);
+          if (record.failures + 1 < source.maxAttempts()) {
             retries.add(record);
             log.warn(describe(record, record.failures + 1) + "; will retry", failure.cause());
           } else {
             giveUp(record, failure);
           }
         });
-    batch.forEach(record -> (hasOnlyLastAttempts(record) ? spared : retries).add(record));
+    List<T> untried = new ArrayList<>();
+    batch.forEach(record -> (hasOnlyLastAttempts(record) ? untried : retries).add(record));
     if (!retries.isEmpty()) {
-      retries.forEach(record -> record.failures++);
+      for (T record : retries) {
+        record.failures++;
+        record.lane = Lane.RETRY;
+      }
       source.retry(retries, first);
     }
-    if (!spared.isEmpty()) {
-      // Unless failures pass, the next probe may find a good record at once, or end a bad one.
-      source.defer(spared, first, failuresPass ? postponement() : 0);
+    returnAtOnce(untried, Lane.RETRY, first);
+  }
+
+  private void awaitDependency(Failure first, Map<T, Failure> failures, List<T> batch) {
+    long now = clock.getAsLong();
+    breaker.recordsWait(first, now);
+    failures.values().forEach(failure -> breaker.recordsWait(failure, now));
+    failures.keySet().forEach(record -> budget.failed(record, Lane.UNAVAILABLE_ALONE, now));
+    List<T> waiting = new ArrayList<>(failures.keySet());
+    List<T> untried = new ArrayList<>();
+    for (T record : batch) {
+      boolean hasOwnBackoff = record.lane == Lane.UNAVAILABLE_ALONE;
+      (hasOwnBackoff ? untried : waiting).add(record);
+    }
+    log.warn("a dependency is unavailable for " + waiting.get(0), first.cause());
+    for (T record : waiting) {
+      record.waits++;
+      record.lane = failures.containsKey(record) ? Lane.UNAVAILABLE_ALONE : Lane.UNAVAILABLE;
+    }
+    source.defer(waiting, first, backoff.nanos(waiting.get(0).waits - 1, random));
+    returnAtOnce(untried, Lane.UNAVAILABLE_ALONE, first);
+  }
+
+  /**
+   * Lets the rest of a batch run again without a backoff, because only a probe of their own can
+   * decide about these records. With a backoff, a batch of 500 would need 40 minutes to try each.
+   */
+  private void returnAtOnce(List<T> records, Lane lane, Failure failure) {
+    if (!records.isEmpty()) {
+      records.forEach(record -> record.lane = lane);
+      source.defer(records, failure, 0);
     }
   }
 

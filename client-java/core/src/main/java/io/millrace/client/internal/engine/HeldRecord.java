@@ -14,14 +14,24 @@ public abstract class HeldRecord {
   /** Whether the record has failed alone. For a job of a queue, that is an estimate. */
   public boolean failedAlone;
 
-  /** Whether the record has come back, after a failure or without using an attempt. */
-  public boolean isRetry;
+  /** How often the record has waited for an unavailable dependency. That sets its backoff. */
+  public int waits;
+
+  public Lane lane = Lane.NEW;
+
+  /** Whether the call that begins with this record has reserved a part of the retry budget. */
+  boolean hasReservation;
 
   /** When the application last got the record, or {@link Ticks#NEVER}. */
   public long startedNanos = Ticks.NEVER;
 
   /** An object that the records which must run in order have in common. */
   public Object orderingKey = this;
+
+  /** Returns whether the record has come back, after a failure or without using an attempt. */
+  public boolean isRetry() {
+    return lane != Lane.NEW;
+  }
 
   /** Returns the record as it is stored. */
   public abstract ConsumerRecord<byte[], byte[]> record();

@@ -26,13 +26,10 @@ public interface RecordSource<T extends HeldRecord> {
       TopicPartition partition, long offset, long sinceNanos, @Nullable String failure) {}
 
   /**
-   * Removes and returns up to {@code max} records, or none if no batch is due. Retries and new
-   * records take turns, within the {@link RetryBudget}.
+   * Removes and returns up to {@code max} records, or none if no batch is due. The lanes take
+   * turns, each from its {@link Engine#startNanos}.
    */
   List<T> take(int max);
-
-  /** Has the next {@link #take} begin with the newest record that may run, if there is a choice. */
-  void promoteNewest();
 
   /** Returns when {@link #take} will have records, unless something changes before that. */
   long nextTakeNanos(int max);

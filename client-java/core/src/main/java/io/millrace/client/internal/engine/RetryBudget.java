@@ -3,20 +3,25 @@ package io.millrace.client.internal.engine;
 import java.util.concurrent.TimeUnit;
 
 /**
- * Limits failed retries to ten a second while most new records fail. Without a limit, a long outage
- * or a rate limit would use up the attempts of a whole backlog within a minute. First attempts are
- * never limited. The score follows gRPC's retry throttling (gRFC A6).
+ * Limits failed retries to ten a second. Without a limit, an outage or a rate limit would be met
+ * with a whole backlog every few seconds. The limit applies to a {@link Lane}:
  *
- * <p>While the limit applies, a retry reserves a tenth of a second when it starts, and gets that
- * back unless it fails. Each call that does not fail allows one more reservation at a time. So the
- * retries that run at once double in each round trip after an outage, as in TCP's slow start.
+ * <pre>
+ * UNAVAILABLE, UNAVAILABLE_ALONE    always
+ * RETRY                             while most new records fail, scored as in gRPC (gRFC A6)
+ * all                               while the {@link CircuitBreaker} is open
+ * </pre>
  *
- * <p>In the worst case everything fails, and a backlog of n records keeps its attempts for n / 10
- * seconds each. A good record that has failed once waits for its turn among those retries.
+ * <p>A limited call reserves a tenth of a second when it starts, and gets that back unless it
+ * fails. Each such call that does not fail allows one more reservation at a time. So the retries
+ * that run at once double in each round trip after an outage, as in TCP's slow start.
+ *
+ * <p>In the worst case, n records keep failing. A good record in their lane then waits n / 10
+ * seconds for its turn.
  *
  * <p>Times are in nanoseconds of the engine's clock. Guarded by the session lock.
  */
-public final class RetryBudget {
+final class RetryBudget {
 
   private static final int MAX_SCORE = 20;
   private static final long COST_NANOS = TimeUnit.MILLISECONDS.toNanos(100);
@@ -32,6 +37,7 @@ public final class RetryBudget {
   /** The time up to which the budget is spent or reserved. */
   private long spentUntilNanos;
 
+  /** The limited calls that have ended since one has failed. */
   private long callsSinceFailure;
 
   /**
@@ -44,55 +50,61 @@ public final class RetryBudget {
     this.breaker = breaker;
   }
 
-  boolean isLimited() {
-    return score > MAX_SCORE / 2;
+  private boolean limits(Lane lane) {
+    return switch (lane) {
+      case NEW -> breaker.isOpen();
+      case RETRY -> breaker.isOpen() || score > MAX_SCORE / 2;
+      case UNAVAILABLE, UNAVAILABLE_ALONE -> true;
+    };
   }
 
-  /** Returns the time before which no retry may start. */
-  public long nextRetryNanos() {
-    long affordable = isLimited() ? spentUntilNanos - callsSinceFailure * COST_NANOS : 0;
-    return Math.max(Math.max(affordable, restUntilNanos), breaker.retriesPausedUntilNanos());
+  /** Returns the time before which no call of a lane may start. */
+  long startNanos(Lane lane) {
+    long affordable = limits(lane) ? spentUntilNanos - callsSinceFailure * COST_NANOS : 0;
+    return lane == Lane.NEW && !breaker.isOpen() ? 0 : Math.max(affordable, restUntilNanos);
   }
 
-  /** Returns how many calls with retries may start now. */
-  public int allowance(long now) {
-    if (now < nextRetryNanos()) {
+  /** Returns how many calls of a lane may start now. */
+  int allowance(Lane lane, long now) {
+    if (now < startNanos(lane)) {
       return 0;
     }
     long reserved = Math.max(0, spentUntilNanos - now + COST_NANOS - 1) / COST_NANOS;
-    return isLimited() ? (int) (callsSinceFailure + 1 - reserved) : Integer.MAX_VALUE;
+    return limits(lane) ? (int) (callsSinceFailure + 1 - reserved) : Integer.MAX_VALUE;
   }
 
   void callStarted(HeldRecord first, long now) {
-    if (first.isRetry && isLimited()) {
+    first.hasReservation = limits(first.lane);
+    if (first.hasReservation) {
       spentUntilNanos = Math.max(spentUntilNanos, now) + COST_NANOS;
     }
   }
 
   /** Returns the reservation of a call, whatever its result. */
-  public void callEnded(HeldRecord first) {
-    callsSinceFailure = Math.min(callsSinceFailure + 1, Integer.MAX_VALUE - 1);
-    if (first.isRetry && isLimited()) {
+  void callEnded(HeldRecord first) {
+    if (first.hasReservation) {
+      first.hasReservation = false;
       spentUntilNanos -= COST_NANOS;
+      callsSinceFailure = Math.min(callsSinceFailure + 1, Integer.MAX_VALUE - 1);
     }
   }
 
   /** Notes a success. A record is new until it has failed alone. */
-  public void succeeded(boolean isNew) {
+  void succeeded(boolean isNew) {
     score = Math.max(0, score - (isNew ? 1 : 0));
   }
 
-  /** Notes that a record has failed alone and used an attempt. */
-  public void failed(HeldRecord record, long now) {
+  /** Notes that a record has failed alone, before it moves to the given lane. */
+  void failed(HeldRecord record, Lane next, long now) {
     score = Math.min(MAX_SCORE, score + (record.failedAlone ? 0 : 1));
     record.failedAlone = true;
-    callsSinceFailure = 0;
-    if (record.isRetry) {
+    if (record.isRetry()) {
       restUntilNanos = now + Math.min(now - record.startedNanos, MAX_DELAY_NANOS);
-      if (isLimited()) {
-        spentUntilNanos =
-            Math.min(Math.max(spentUntilNanos, now) + COST_NANOS, now + MAX_DELAY_NANOS);
-      }
+    }
+    if (limits(record.isRetry() ? next : Lane.NEW)) {
+      callsSinceFailure = 0;
+      spentUntilNanos =
+          Math.min(Math.max(spentUntilNanos, now) + COST_NANOS, now + MAX_DELAY_NANOS);
     }
   }
 }

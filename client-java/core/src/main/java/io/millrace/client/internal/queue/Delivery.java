@@ -2,6 +2,7 @@ package io.millrace.client.internal.queue;
 
 import io.millrace.client.consumer.ConsumerRecord;
 import io.millrace.client.internal.engine.HeldRecord;
+import io.millrace.client.internal.engine.Lane;
 import io.millrace.client.internal.fetch.Fetcher;
 import io.millrace.client.internal.util.Ticks;
 import io.millrace.protocol.message.AcquiredRange;
@@ -12,6 +13,10 @@ import io.millrace.protocol.message.QueuePriority;
  * Ticks}.
  */
 final class Delivery extends HeldRecord {
+
+  /** What all deliveries of a record have in common. */
+  record Job(String queue, int partition, long offset) {}
+
   final ConsumerRecord<byte[], byte[]> record;
   final long lease;
   final int count;
@@ -47,7 +52,7 @@ final class Delivery extends HeldRecord {
     this.lease = lease;
     this.count = range.getDeliveryCount();
     this.failures = count - 1;
-    this.isRetry = range.getRedelivered();
+    this.lane = range.getRedelivered() ? Lane.RETRY : Lane.NEW;
   }
 
   @Override
@@ -58,6 +63,10 @@ final class Delivery extends HeldRecord {
   /** Returns whether the lease has ended, with no extension on its way. */
   boolean hasExpired(long nowNanos) {
     return nowNanos >= expiresNanos && !extending;
+  }
+
+  Job job(String queue) {
+    return new Job(queue, record.partition(), record.offset());
   }
 
   long bytes() {

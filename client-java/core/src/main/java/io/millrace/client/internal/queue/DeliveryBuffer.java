@@ -53,13 +53,6 @@ final class DeliveryBuffer {
     bytes -= delivery.bytes();
   }
 
-  /** Makes a record the first of its priority. */
-  void promote(Delivery delivery) {
-    Deque<Delivery> deliveries = requireNonNull(byPriority.get(delivery.priority));
-    deliveries.remove(delivery);
-    deliveries.addFirst(delivery);
-  }
-
   /** Returns a copy of the records. */
   List<Delivery> all() {
     return byPriority.values().stream().flatMap(Deque::stream).toList();

@@ -68,19 +68,17 @@ public final class PollingQueueConsumer<K, V> implements QueueConsumer<K, V>, St
       List<Delivery> deliveries = lock.get(() -> takeOrWait(deadline));
       session.checkOpen();
       List<QueueRecord<K, V>> records = new ArrayList<>(deliveries.size());
-      List<Delivery> decoded = new ArrayList<>(deliveries.size());
       for (Delivery delivery : deliveries) {
         try {
           var record = decoder.decodeForPoll(delivery.record, delivery.count);
           records.add(new LeasedRecord<>(session, delivery, record));
-          decoded.add(delivery);
         } catch (Exception | StackOverflowError e) {
           Failure failure = Failure.classify(e, config.classifier());
           lock.run(() -> engine.failed(delivery, failure));
         }
       }
-      if (!decoded.isEmpty()) {
-        lock.run(() -> engine.breaker.succeeded(decoded));
+      if (!records.isEmpty()) {
+        lock.run(engine::decoded);
       }
       if (deliveries.isEmpty() || !records.isEmpty() || Ticks.now() >= deadline) {
         return records;
@@ -107,7 +105,7 @@ public final class PollingQueueConsumer<K, V> implements QueueConsumer<K, V>, St
   }
 
   private int pollSize() {
-    return config.prefetch().isEmpty() || engine.breaker.isOpen() ? 1 : session.recordsPerRequest();
+    return config.prefetch().isEmpty() || engine.isHeldBack() ? 1 : session.recordsPerRequest();
   }
 
   private boolean mayWait(long deadlineNanos) {

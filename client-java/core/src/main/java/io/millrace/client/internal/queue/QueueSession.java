@@ -10,8 +10,8 @@ import io.millrace.client.internal.ClientContext;
 import io.millrace.client.internal.engine.Counters;
 import io.millrace.client.internal.engine.Engine;
 import io.millrace.client.internal.engine.Failure;
+import io.millrace.client.internal.engine.Lane;
 import io.millrace.client.internal.engine.RecordSource;
-import io.millrace.client.internal.engine.RetryBudget;
 import io.millrace.client.internal.engine.Session;
 import io.millrace.client.internal.engine.Stall;
 import io.millrace.client.internal.engine.StallMonitor;
@@ -19,6 +19,7 @@ import io.millrace.client.internal.metadata.RequestDriver;
 import io.millrace.client.internal.network.Api;
 import io.millrace.client.internal.queue.Isolation.Stage;
 import io.millrace.client.internal.queue.Settler.Item;
+import io.millrace.client.internal.util.Backoff;
 import io.millrace.client.internal.util.Deadline;
 import io.millrace.client.internal.util.RateLimitedLog;
 import io.millrace.client.internal.util.SessionLock;
@@ -71,7 +72,7 @@ import org.slf4j.LoggerFactory;
  * {@link Isolation}.
  *
  * <p>The leader keeps the failed records and schedules their retries. So the session applies the
- * {@link RetryBudget} to what it asks for, rather than to what it holds.
+ * retry budget to what it asks for, rather than to what it holds.
  *
  * <p>The methods of the two interfaces state whether they require the lock. The others take it
  * themselves, unless they say otherwise. The application is never called under the lock.
@@ -90,15 +91,11 @@ final class QueueSession implements RecordSource<Delivery>, Session {
   private static final long MISSING_RETRY_NANOS = TimeUnit.SECONDS.toNanos(1);
   private static final long MAX_CHECK_NANOS = TimeUnit.MILLISECONDS.toNanos(500);
   private static final long MIN_CLOSE_MILLIS = 2_000;
-  private static final long POSTPONE_NANOS = TimeUnit.SECONDS.toNanos(5);
   private static final long SUSPECT_POSTPONE_MILLIS = 1_000;
   private static final long FIRST_DRAIN_NANOS = TimeUnit.SECONDS.toNanos(5);
 
-  /**
-   * The default prefetch while the circuit breaker is open. The trial is the newest of these
-   * records, and the others are released, so a run of false claims does not cost one trial each.
-   */
-  private static final int TRIAL_PREFETCH = 256;
+  /** For waits that use no attempt. The queue's own backoff only grows with the attempts. */
+  private static final Backoff BACKOFF = new Backoff(100, 5_000);
 
   /** How long a failure is remembered without another. That spans the default backoffs. */
   private static final long FAILURE_MEMORY_NANOS = TimeUnit.SECONDS.toNanos(40);
@@ -131,6 +128,8 @@ final class QueueSession implements RecordSource<Delivery>, Session {
   private final Set<Delivery> taken = new HashSet<>();
   private final List<Item> unsent = new ArrayList<>();
   private final Map<Integer, Failing> failing = new HashMap<>();
+  private final UnavailableJobs unavailable = new UnavailableJobs();
+  private final Set<Delivery> hung = new HashSet<>();
   private final CompletableFuture<Void> failed = new CompletableFuture<>();
 
   /** Wakes a thread that waits for records. Called under the lock. */
@@ -191,7 +190,7 @@ final class QueueSession implements RecordSource<Delivery>, Session {
     this.config = config;
     this.readAhead = new ReadAhead(prefetch);
     this.log = newLog();
-    this.engine = new Engine<>(this, counters, newLog(), POSTPONE_NANOS);
+    this.engine = new Engine<>(this, counters, newLog(), BACKOFF);
     this.monitor = new StallMonitor(engine, config.handlerTimeout(), newLog());
   }
 
@@ -298,16 +297,11 @@ final class QueueSession implements RecordSource<Delivery>, Session {
           }
           int held = buffered.size() + taken.size() + unsent.size();
           long wanted = Math.min(demand, prefetch) + readAhead.limit() - buffered.size();
-          if (engine.breaker.isOpen()) {
-            wanted = demand > 0 ? currentPrefetch() : 0;
+          if (engine.isHeldBack()) {
+            wanted = Math.min(demand, batchSize) - buffered.size(); // For the next call only.
           }
-          return (int) Math.min(currentPrefetch() - held - requested, wanted - expected);
+          return (int) Math.min(prefetch - held - requested, wanted - expected);
         });
-  }
-
-  private int currentPrefetch() {
-    boolean forTrial = engine.breaker.isOpen() && config.prefetch().isEmpty();
-    return forTrial ? TRIAL_PREFETCH : prefetch;
   }
 
   private boolean isAtByteLimit() {
@@ -317,17 +311,18 @@ final class QueueSession implements RecordSource<Delivery>, Session {
   RetryLimit retryLimit() {
     return lock.get(
         () -> {
-          long now = Ticks.now();
-          long records = (long) engine.budget.allowance(now) * batchSize;
-          long millis = TimeUnit.NANOSECONDS.toMillis(engine.budget.nextRetryNanos() - now) + 1;
+          // While all calls are limited, retries compete with first attempts when they are taken.
+          Lane lane = unavailable.laneOfRedeliveries();
+          long records = (long) (engine.isHeldBack() ? 1 : engine.allowance(lane)) * batchSize;
+          long millis = TimeUnit.NANOSECONDS.toMillis(engine.startNanos(lane) - Ticks.now()) + 1;
           return new RetryLimit(
-              (int) Math.min(records, currentPrefetch()), records > 0 ? Long.MAX_VALUE : millis);
+              (int) Math.min(records, prefetch), records > 0 ? Long.MAX_VALUE : millis);
         });
   }
 
   /** Sets how many records the application could start now. Requires the lock. */
   void setDemand(long records) {
-    if (records > demand && (readAhead.limit() < prefetch || engine.breaker.isOpen())) {
+    if (records > demand && (readAhead.limit() < prefetch || engine.isHeldBack())) {
       receiveSoon(); // Otherwise the credit does not depend on the demand.
     }
     demand = records;
@@ -335,7 +330,7 @@ final class QueueSession implements RecordSource<Delivery>, Session {
 
   /** Returns the number of records that are received together. */
   int recordsPerRequest() {
-    return perRequest(lock.get(this::currentPrefetch));
+    return perRequest(prefetch);
   }
 
   private static int perRequest(int records) {
@@ -368,8 +363,11 @@ final class QueueSession implements RecordSource<Delivery>, Session {
             delivery.expiresNanos = now + leaseNanos;
             // The earlier attempts of a batch's record may have been used by its batch.
             delivery.failedAlone = batchSize == 1 ? delivery.count > 1 : delivery.lastAttempt;
+            unavailable.recall(delivery, config.queue());
             if (isolation != null) {
               enqueue(delivery, Settler.RELEASE);
+            } else if (delivery.isRetry() && running.hung.contains(delivery.job(config.queue()))) {
+              enqueue(delivery, Settler.releaseAfter(BACKOFF.maxMillis()));
             } else if (response.getSuspect()) {
               beginIsolation(delivery);
             } else {
@@ -380,17 +378,6 @@ final class QueueSession implements RecordSource<Delivery>, Session {
           maxUnsettled = Math.max(maxUnsettled, buffered.size() + taken.size());
           return true;
         });
-  }
-
-  /** A refused record returns with the released ones, and must not get every trial. */
-  @Override
-  public void promoteNewest() {
-    buffered.all().stream()
-        .filter(delivery -> !engine.breaker.hasRefused(delivery))
-        .max(
-            Comparator.comparingLong((Delivery each) -> each.record.timestampMillis())
-                .thenComparingLong(each -> each.record.offset()))
-        .ifPresent(buffered::promote);
   }
 
   @Override
@@ -415,7 +402,7 @@ final class QueueSession implements RecordSource<Delivery>, Session {
 
   /** A batch has either retries or new records, so that a bad record fails only one new batch. */
   private boolean mayJoin(Delivery first, Delivery next) {
-    return !first.lastAttempt && !next.lastAttempt && (polled || first.isRetry == next.isRetry);
+    return !first.lastAttempt && !next.lastAttempt && (polled || first.isRetry() == next.isRetry());
   }
 
   @Override
@@ -423,10 +410,14 @@ final class QueueSession implements RecordSource<Delivery>, Session {
     if (buffered.isEmpty() || Isolation.pauses(running)) {
       return Ticks.NEVER;
     }
+    return Math.max(engine.startNanos(Lane.NEW), batchDueNanos(max));
+  }
+
+  private long batchDueNanos(int max) {
     Delivery first = buffered.peek();
     boolean full =
         buffered.size() >= max || buffered.size() + taken.size() >= prefetch || isAtByteLimit();
-    if (batchSize == 1 || full || first.isRetry) {
+    if (batchSize == 1 || full || first.isRetry()) {
       return 0;
     }
     // The backlog of a few ordered keys never fills a batch, so its time in the queue counts too.
@@ -455,7 +446,7 @@ final class QueueSession implements RecordSource<Delivery>, Session {
     if (closing) {
       return;
     }
-    boolean busy = demand == 0 || engine.breaker.isOpen() || Isolation.pauses(running);
+    boolean busy = demand == 0 || engine.isHeldBack() || Isolation.pauses(running);
     readAhead.intervalEnded(busy);
     if (busy && buffered.size() > readAhead.limit()) {
       // Keeping the most urgent records instead would take every turn of a low priority away again.
@@ -567,7 +558,7 @@ final class QueueSession implements RecordSource<Delivery>, Session {
           }
           // An application that chooses the delays of its retries sets its own pace.
           if (action.getAction() == SettleAction.SETTLE_RETRY && !action.hasMillis()) {
-            engine.budget.failed(delivery, Ticks.now());
+            engine.attemptFailed(delivery);
             noteFailure(delivery, "retry() was called");
           }
           return enqueue(delivery, action);
@@ -611,6 +602,7 @@ final class QueueSession implements RecordSource<Delivery>, Session {
 
   @Override
   public void defer(List<Delivery> deliveries, Failure failure, long delayNanos) {
+    deliveries.forEach(delivery -> unavailable.remember(delivery, config.queue()));
     noteFailure(deliveries.get(0), failure.status());
     settleByDefault(deliveries, Settler.releaseAfter(TimeUnit.NANOSECONDS.toMillis(delayNanos)));
   }
@@ -630,8 +622,24 @@ final class QueueSession implements RecordSource<Delivery>, Session {
     settleByDefault(deliveries, Settler.RELEASE);
   }
 
-  /** Settles the records that the application has not settled. Requires the lock. */
-  void settleByDefault(List<Delivery> deliveries, Settlement action) {
+  /** Returns the records of a call that does not end. Requires the lock. */
+  void abandon(List<Delivery> deliveries, boolean counts) {
+    hung.addAll(deliveries);
+    deliveries.forEach(delivery -> running.hung.add(delivery.job(config.queue())));
+    settleByDefault(deliveries, counts ? Settler.RETRY : Settler.ABANDON);
+  }
+
+  @Override
+  public void workerFinished(List<Delivery> deliveries, long elapsedNanos) {
+    for (int i = 0; i < deliveries.size() && !hung.isEmpty(); i++) {
+      if (hung.remove(deliveries.get(i))) {
+        running.hung.remove(deliveries.get(i).job(config.queue()));
+      }
+    }
+  }
+
+  /** Settles the records that the application has not settled. */
+  private void settleByDefault(List<Delivery> deliveries, Settlement action) {
     for (Delivery delivery : deliveries) {
       if (!delivery.settled && !closed) {
         enqueue(delivery, action);
@@ -652,7 +660,7 @@ final class QueueSession implements RecordSource<Delivery>, Session {
     var item = new Item(delivery, action, context.callbacks().newFuture());
     unsent.add(item);
     if (requireNonNull(settler).isIdle()
-        || unsent.size() >= perRequest(currentPrefetch())
+        || unsent.size() >= perRequest(prefetch)
         || (buffered.isEmpty() && taken.isEmpty())) {
       flush();
     } else if (unsent.size() == 1) {
@@ -668,7 +676,7 @@ final class QueueSession implements RecordSource<Delivery>, Session {
       running.add(-1);
     }
     if (removed && polled) {
-      engine.budget.callEnded(delivery);
+      engine.callEnded(delivery);
     }
     return removed;
   }
@@ -687,7 +695,7 @@ final class QueueSession implements RecordSource<Delivery>, Session {
       failing.remove(delivery.record.partition());
     }
     if (acked && polled) {
-      engine.budget.succeeded(!delivery.failedAlone);
+      engine.succeeded(List.of(delivery));
     }
   }
 
@@ -772,7 +780,7 @@ final class QueueSession implements RecordSource<Delivery>, Session {
   private void timeOut(Delivery delivery) {
     String reason = "the lease expired before the record was settled";
     log.warn(Engine.describe(delivery, delivery.count) + ": " + reason, null);
-    engine.budget.failed(delivery, Ticks.now());
+    engine.attemptFailed(delivery);
     noteFailure(delivery, reason);
     delivery.timedOut = true;
     enqueue(delivery, Settler.failure(SettleAction.SETTLE_RETRY, reason, ""));
@@ -826,7 +834,8 @@ final class QueueSession implements RecordSource<Delivery>, Session {
         failing.values().stream()
             .filter(each -> each.lastNanos - each.work.sinceNanos() >= MIN_FAILING_NANOS)
             .map(Failing::work),
-        taken.stream().map(delivery -> delivery.unfinished(delivery.sinceNanos, null)));
+        Stream.concat(taken.stream(), hung.stream())
+            .map(delivery -> delivery.unfinished(delivery.sinceNanos, null)));
   }
 
   private void checkStalls() {

@@ -88,7 +88,7 @@ public final class QueueWorkers<K, V> extends Workers<Delivery, QueueRecord<K, V
 
   @Override
   protected void abandon(List<Delivery> deliveries, boolean counts) {
-    session.settleByDefault(deliveries, counts ? Settler.RETRY : Settler.ABANDON);
+    session.abandon(deliveries, counts);
   }
 
   @Override

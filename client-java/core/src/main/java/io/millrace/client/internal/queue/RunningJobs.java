@@ -1,5 +1,7 @@
 package io.millrace.client.internal.queue;
 
+import java.util.Set;
+import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.atomic.AtomicInteger;
 
 /**
@@ -7,6 +9,12 @@ import java.util.concurrent.atomic.AtomicInteger;
  * not settled. An {@link Isolation} waits until there are none. Thread-safe.
  */
 public final class RunningJobs {
+
+  /**
+   * The jobs whose handler ignores its timeout. They are back in their queue, but do not run here
+   * until that call has ended. Otherwise, one such job would take one worker after the other.
+   */
+  final Set<Delivery.Job> hung = ConcurrentHashMap.newKeySet();
 
   private final AtomicInteger count = new AtomicInteger();
 

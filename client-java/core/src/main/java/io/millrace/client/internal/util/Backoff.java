@@ -24,4 +24,9 @@ public record Backoff(long initialMillis, long maxMillis) {
     double factor = 1 - JITTER + 2 * JITTER * random.nextDouble();
     return (long) (TimeUnit.MILLISECONDS.toNanos(millis) * factor);
   }
+
+  /** Returns the delay that many retries lead to. */
+  public long longestNanos(RandomGenerator random) {
+    return new Backoff(maxMillis, maxMillis).nanos(0, random);
+  }
 }

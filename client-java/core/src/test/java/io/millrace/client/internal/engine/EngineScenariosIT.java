@@ -17,6 +17,7 @@ import java.util.ArrayList;
 import java.util.Comparator;
 import java.util.List;
 import java.util.PriorityQueue;
+import java.util.Random;
 import java.util.function.IntPredicate;
 import java.util.stream.IntStream;
 import org.junit.jupiter.api.Test;
@@ -244,12 +245,13 @@ class EngineScenariosIT {
           500, 20000, 180, UNKNOWN, 4000
           500, 100, 30, UNKNOWN, 800
           500, 1, 30, UNKNOWN, 30
-          1, 20000, 30, UNAVAILABLE, 25
-          1, 20000, 180, UNAVAILABLE, 55
-          1, 100, 1800, UNAVAILABLE, 400
-          500, 20000, 30, UNAVAILABLE, 25
-          500, 20000, 180, UNAVAILABLE, 55
-          500, 100, 1800, UNAVAILABLE, 400
+          1, 20000, 30, UNAVAILABLE, 1350
+          1, 20000, 180, UNAVAILABLE, 2850
+          1, 100, 1800, UNAVAILABLE, 18200
+          1, 1, 1800, UNAVAILABLE, 400
+          500, 20000, 30, UNAVAILABLE, 800
+          500, 20000, 180, UNAVAILABLE, 4000
+          500, 100, 1800, UNAVAILABLE, 36200
           """)
   void outageDeadLettersNothing(int batch, int keys, int seconds, FailureKind kind, int calls) {
     Run run = new Run(batch, outage(seconds, kind));
@@ -276,8 +278,8 @@ class EngineScenariosIT {
           1000, 1, 1, 20, 20, 0.002, UNAVAILABLE, 60
           20000, 1, 8, 20, 20, 0.002, UNAVAILABLE, 1100
           1000, 1, 1, 5, 1, 0.002, UNAVAILABLE, 450
-          10000, 500, 1, 2, 1, 0.0002, UNAVAILABLE, 50
-          10000, 500, 8, 2, 1, 0.0002, UNAVAILABLE, 50
+          10000, 500, 1, 2, 1, 0.0002, UNAVAILABLE, 70
+          10000, 500, 8, 2, 1, 0.0002, UNAVAILABLE, 70
           50000, 500, 1, 5, 5, 0.02, UNAVAILABLE, 60
           50000, 500, 8, 5, 5, 0.02, UNAVAILABLE, 60
           10000, 500, 1, 2, 1, 0.0002, POSTPONED, 60
@@ -301,7 +303,6 @@ class EngineScenariosIT {
     assertThat(run.seconds()).isLessThan(seconds);
     if (kind != UNKNOWN) {
       assertThat(run.source.attemptsUsed).isZero();
-      assertThat(run.callSizes).containsOnly(batch);
     }
   }
 
@@ -316,49 +317,146 @@ class EngineScenariosIT {
 
   @ParameterizedTest
   @CsvSource({"2000, 1, 20, 20", "2000, 1, 2, 1", "100000, 500, 2, 1"})
-  void rateLimitDoesNotUseUpTheFewAttemptsOfAQueue(
+  void reportedRateLimitDoesNotUseUpTheFewAttemptsOfAQueue(
       int records, int batch, int perSecond, int burst) {
-    Run run = new Run(batch, rateLimit(perSecond, burst, UNKNOWN));
+    Run run = new Run(batch, rateLimit(perSecond, burst, UNAVAILABLE));
     run.records = run.keys = records;
     run.hasQueueDefaults = true;
 
     run.run().assertDeadLettersAre(id -> false);
-    assertThat(run.seconds()).isLessThan(60 + 3.0 * records / batch / perSecond);
   }
 
+  /** Of each {@code period} records, the first {@code affected} ones need the dependency. */
   @ParameterizedTest
   @CsvSource(
       textBlock =
           """
-          # batch, keys, period, seconds until all good records are stored
-          1, 20000, 20000, 6
-          1, 20000, 10000, 6
-          1, 20000, 2000, 6
-          1, 100, 20000, 70
-          500, 20000, 20000, 20
-          500, 100, 20000, 80
-          500, 20000, 10000, 20
+          # batch, affected, period, seconds until all other records are stored
+          1, 1, 20000, 5.1
+          1, 1, 100, 5.1
+          1, 100, 10000, 5.1
+          1, 7, 10, 5.1
+          1, 999, 20000, 5.1
+          1, 2000, 20000, 210
+          500, 1, 20000, 1
+          500, 1, 100, 3
+          500, 100, 10000, 350
+          500, 2000, 20000, 1
           """)
-  void recordThatKeepsClaimingUnavailableEndsAsAnOrdinaryFailure(
-      int batch, int keys, int period, int seconds) {
-    IntPredicate isBad = id -> id % period == 7;
-    Run run = new Run(batch, badRecords(isBad, UNAVAILABLE));
-    run.keys = keys;
-
-    run.run().assertDeadLettersAre(isBad);
-    assertThat(run.lastStoredSeconds).isLessThan(seconds);
-  }
-
-  @ParameterizedTest
-  @CsvSource({"1, 100, 6", "1, 20, 7", "500, 100, 200"})
-  void manyClaimsAreBelievedAndDoNotHoldBackTheOthers(int batch, int period, int seconds) {
-    Run run = new Run(batch, badRecords(id -> id % period == 7, UNAVAILABLE));
-    run.horizonSeconds = 300;
+  void recordsWhoseDependencyIsDownWaitWithoutALimitAndOthersPassThem(
+      int batch, int affected, int period, double seconds) {
+    IntPredicate isAffected = id -> id % period < affected;
+    Run run = new Run(batch, badRecords(isAffected, UNAVAILABLE));
+    run.horizonSeconds = 600;
     run.run();
 
     assertThat(run.source.dead).isEmpty();
-    assertThat(run.source.stored).hasSize(RECORDS - RECORDS / period);
+    assertThat(run.source.attemptsUsed).isZero();
+    assertThat(run.source.stored).hasSize(RECORDS - RECORDS / period * affected);
     assertThat(run.lastStoredSeconds).isLessThan(seconds);
+    int callsPerRetry = batch == 1 ? 1 : 2; // A batch and its probe.
+    assertThat(run.failureSeconds.stream().filter(second -> second >= 500).count())
+        .isBetween(1L, 1_010L * callsPerRetry);
+  }
+
+  /** Most probes fail here, so the batches advance at the pace of the retry budget. */
+  @ParameterizedTest
+  @ValueSource(strings = {"UNKNOWN", "UNAVAILABLE"})
+  void batchesOfMostlyFailingRecordsGiveUpNoGoodOne(FailureKind kind) {
+    IntPredicate isBad = id -> id % 10 < 7;
+    Run run = new Run(500, badRecords(isBad, kind));
+    run.horizonSeconds = 600;
+    run.run();
+
+    assertThat(run.source.dead).allMatch(isBad::test);
+    assertThat(run.source.stored).hasSizeGreaterThan(1_500);
+  }
+
+  /** New records succeed all the time here, which must not earn the failing ones more retries. */
+  @Test
+  void budgetOfUnavailableRecordsHoldsBesideHealthyTraffic() {
+    Run run = new Run(1, badRecords(id -> id < 900, UNAVAILABLE));
+    run.records = run.keys = 200_000;
+    run.horizonSeconds = 40;
+    run.run();
+
+    assertThat(run.failureSeconds).hasSizeBetween(900 + 350, 900 + 410);
+  }
+
+  @Test
+  void ordinaryRetryDoesNotWaitBehindUnavailableRecords() {
+    Downstream tenant = badRecords(id -> id < 900, UNAVAILABLE);
+    Run run =
+        new Run(
+            1,
+            (now, call) ->
+                call.get(0).id == 10_000 && call.get(0).failures == 0
+                    ? UNKNOWN
+                    : tenant.call(now, call));
+    run.horizonSeconds = 6;
+
+    assertThat(run.run().source.stored).contains(10_000);
+  }
+
+  /** Two tenants are down. One has a single record, and returns after ten minutes. */
+  @Test
+  void recordIsFoundInABatchOfOthersWhoseDependencyStaysDown() {
+    Downstream others = badRecords(id -> id != 7, UNAVAILABLE);
+    Run run = new Run(500, (now, call) -> now < 600 ? UNAVAILABLE : others.call(now, call));
+    run.records = run.keys = 200;
+    run.horizonSeconds = 700;
+
+    assertThat(run.run().source.stored).containsExactly(7);
+  }
+
+  @ParameterizedTest
+  @ValueSource(ints = {1, 500})
+  void badRecordEndsAfterItsAttemptsWhileOtherCallsFailByChance(int batch) {
+    var dice = new Random(SEED);
+    List<Integer> attempts = new ArrayList<>();
+    Run run =
+        new Run(
+            batch,
+            (now, call) -> {
+              if (call.size() == 1 && call.get(0).id == 7) {
+                attempts.add(call.get(0).failures + 1);
+              }
+              boolean bad = call.stream().anyMatch(item -> item.id == 7);
+              return bad || dice.nextInt(50) == 0 ? UNKNOWN : null;
+            });
+
+    run.run().assertDeadLettersAre(id -> id == 7);
+    assertThat(attempts).doesNotHaveDuplicates().endsWith(14, 15, 16);
+    assertThat(run.seconds()).isLessThan(70);
+  }
+
+  /** A rate limit lets some retries succeed, which must not give the others more attempts. */
+  @Test
+  void noRecordGetsMoreThanItsAttempts() {
+    int[] calls = new int[RECORDS];
+    Downstream limit = rateLimit(2, 1, UNKNOWN);
+    Run run =
+        new Run(
+            1,
+            (now, call) -> {
+              calls[call.get(0).id]++;
+              return limit.call(now, call);
+            });
+    run.records = run.keys = 2_000;
+    run.hasQueueDefaults = true;
+    run.run();
+
+    assertThat(IntStream.of(calls).max()).hasValue(7);
+    assertThat(run.source.dead).isNotEmpty().allMatch(id -> calls[id] == 7);
+  }
+
+  @Test
+  void burstOfBadRecordsDoesNotHoldBackFirstAttempts() {
+    Run run = new Run(1, badRecords(id -> id < 40_000, UNKNOWN));
+    run.records = run.keys = 45_000;
+    run.horizonSeconds = 12;
+
+    assertThat(run.run().source.stored).hasSize(5_000);
   }
 
   /** Each of these keys is a customer whose own dependency is down. */
@@ -373,21 +471,8 @@ class EngineScenariosIT {
   }
 
   @ParameterizedTest
-  @CsvSource({"1, 30", "8, 30", "8, 300"})
-  void runOfFalseClaimsIsNotTakenForAnOutage(int workers, int claims) {
-    Run run = new Run(1, badRecords(id -> id < claims, UNAVAILABLE));
-    run.workers = workers;
-    run.horizonSeconds = 300;
-
-    assertThat(run.run().source.stored).hasSize(RECORDS - claims);
-    double pauses = 0.1 * claims + 5; // The backoff does not grow.
-    assertThat(run.lastStoredSeconds).isLessThan(run.callSeconds * RECORDS / workers + pauses);
-  }
-
-  /** All other records wait behind the claim, so none of them can succeed and contradict it. */
-  @ParameterizedTest
   @ValueSource(ints = {1, 500})
-  void claimOfTheOnlyKeyIsBelieved(int batch) {
+  void keyWaitsBehindARecordWhoseDependencyIsDown(int batch) {
     Run run = new Run(batch, badRecords(id -> id == 7, UNAVAILABLE));
     run.keys = 1;
     run.run();
@@ -411,14 +496,25 @@ class EngineScenariosIT {
     assertThat(run.source.attemptsUsed).isZero();
   }
 
-  @Test
-  void retryAfterLengthensThePause() {
-    Run run = new Run(1, outage(1, UNAVAILABLE));
+  @ParameterizedTest
+  @ValueSource(ints = {1, 500})
+  void retryAfterPausesAllCalls(int batch) {
+    Run run = new Run(batch, outage(1, UNAVAILABLE));
     run.cause = new IllegalStateException(new UnavailableException("429", Duration.ofMinutes(1)));
     run.run();
 
     assertThat(run.failureSeconds).hasSize(run.workers);
-    assertThat(run.seconds()).isBetween(65.0, 66.0);
+    assertThat(run.seconds()).isBetween(60.0, 66.0);
+  }
+
+  @Test
+  void batchIsSplitIfOnlySomeOfItsRecordsAskForAPause() {
+    Run run = new Run(500, badRecords(id -> id % 100 == 7, UNAVAILABLE));
+    run.cause = new UnavailableException("429", Duration.ofMillis(200));
+    run.records = run.keys = 2_000;
+    run.horizonSeconds = 600;
+
+    assertThat(run.run().source.stored).hasSize(1_980);
   }
 
   @Test

@@ -98,12 +98,6 @@ final class FairQueue<E> {
     current = flow;
   }
 
-  /** Moves the last element of each partition to its front. */
-  void promoteNewest() {
-    switchTo(new Flow());
-    backlogged.forEach(flow -> flow.elements.addFirst(flow.elements.removeLast()));
-  }
-
   /** Returns any {@code maxCount} elements, or all if there are fewer. */
   List<E> peek(int maxCount) {
     switchTo(new Flow());

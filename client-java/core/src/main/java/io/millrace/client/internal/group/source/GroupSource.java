@@ -5,6 +5,7 @@ import io.millrace.client.consumer.ConsumerConfig;
 import io.millrace.client.consumer.FailurePolicy;
 import io.millrace.client.internal.engine.Engine;
 import io.millrace.client.internal.engine.Failure;
+import io.millrace.client.internal.engine.Lane;
 import io.millrace.client.internal.engine.RecordSource;
 import io.millrace.client.internal.group.AssignedPartition;
 import io.millrace.client.internal.group.GroupSession;
@@ -63,8 +64,7 @@ final class GroupSource implements RecordSource<PendingRecord> {
     this.backoff = new Backoff(policy.initialBackoff().toMillis(), policy.maxBackoff().toMillis());
     this.batchWaitNanos = config.batchWait().toNanos();
     this.atMostOnce = config.ackMode() == AckMode.AT_MOST_ONCE;
-    this.engine =
-        new Engine<>(this, session.counters(), session.newLog(), policy.maxBackoff().toNanos());
+    this.engine = new Engine<>(this, session.counters(), session.newLog(), backoff);
   }
 
   void add(PendingRecord record, long now) {
@@ -116,9 +116,7 @@ final class GroupSource implements RecordSource<PendingRecord> {
     if (session.isStopped()) {
       return List.of();
     }
-    long now = Ticks.now();
-    List<PendingRecord> batch =
-        queues.takeBatch(max, now >= batchDueNanos(max), now >= retryDueNanos(), now);
+    List<PendingRecord> batch = queues.takeBatch(max, lane -> startNanos(lane, max), Ticks.now());
     if (!batch.isEmpty()) {
       batch.sort((one, other) -> Long.compare(one.sequence, other.sequence));
       readyQueues.workerStarted(batch.get(0).partition());
@@ -127,17 +125,12 @@ final class GroupSource implements RecordSource<PendingRecord> {
   }
 
   @Override
-  public void promoteNewest() {
-    readyQueues.promoteNewest();
-  }
-
-  @Override
   public long nextTakeNanos(int max) {
-    return session.isStopped() ? Ticks.NEVER : Math.min(batchDueNanos(max), retryDueNanos());
+    return session.isStopped() ? Ticks.NEVER : queues.nextBatchNanos(lane -> startNanos(lane, max));
   }
 
-  private long retryDueNanos() {
-    return Math.max(queues.nextDueNanos(), engine.budget.nextRetryNanos());
+  private long startNanos(Lane lane, int size) {
+    return Math.max(engine.startNanos(lane), lane == Lane.NEW ? batchDueNanos(size) : 0);
   }
 
   /** A batch of new records is due when it has waited long enough, or cannot grow any further. */
@@ -207,7 +200,6 @@ final class GroupSource implements RecordSource<PendingRecord> {
     long now = Ticks.now();
     String status = failure.status();
     for (PendingRecord record : records) {
-      record.isRetry = true;
       record.failingSinceNanos = Math.min(record.failingSinceNanos, now);
       record.partition().lastFailure = status;
       queueOf(record).items().forEach(PendingRecord::park);
@@ -224,8 +216,8 @@ final class GroupSource implements RecordSource<PendingRecord> {
     List<PendingRecord> stopped = new ArrayList<>();
     for (PendingRecord record : records) {
       stopped.addAll(queueOf(record).runOnlyHead());
-      if (record.isRetry) {
-        queues.retryAt(queueOf(record), retryNanos);
+      if (record.isRetry()) {
+        queues.retryAt(queueOf(record), record.lane, retryNanos);
       } else {
         queues.putBack(queueOf(record));
       }
@@ -271,7 +263,7 @@ final class GroupSource implements RecordSource<PendingRecord> {
     Stream<Unfinished> failing =
         queues
             .heads()
-            .filter(record -> record.isRetry)
+            .filter(PendingRecord::isRetry)
             .map(record -> record.unfinished(excusedUntil(record), record.partition().lastFailure));
     Stream<Unfinished> running =
         Stream.of(queues.runningHeads(), session.awaitingAck(), lastPoll.stream())

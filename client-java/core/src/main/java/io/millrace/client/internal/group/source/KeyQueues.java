@@ -2,11 +2,13 @@ package io.millrace.client.internal.group.source;
 
 import static java.util.Objects.requireNonNull;
 
+import io.millrace.client.internal.engine.Lane;
 import io.millrace.client.internal.util.Ticks;
 import java.util.ArrayDeque;
 import java.util.ArrayList;
 import java.util.Collection;
 import java.util.Comparator;
+import java.util.EnumMap;
 import java.util.HashMap;
 import java.util.Iterator;
 import java.util.List;
@@ -14,6 +16,7 @@ import java.util.Map;
 import java.util.TreeSet;
 import java.util.function.Function;
 import java.util.function.Predicate;
+import java.util.function.ToLongFunction;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
@@ -92,12 +95,14 @@ final class KeyQueues<T> {
   private final Map<OrderingKey, KeyQueue<T>> queues = new HashMap<>();
   private final FairQueue<KeyQueue<T>> ready;
   private final Function<T, ?> partitionOf;
-  private final TreeSet<KeyQueue<T>> waiting =
-      new TreeSet<>(
-          Comparator.<KeyQueue<T>>comparingLong(l -> l.dueNanos)
-              .thenComparingLong(l -> l.sequence));
+
+  /** The waiting queues of each lane but {@link Lane#NEW}, whose queues are the ready ones. */
+  private final Map<Lane, TreeSet<KeyQueue<T>>> waiting = new EnumMap<>(Lane.class);
+
+  /** The lanes that have been used, beginning with the one whose last turn is longest ago. */
+  private final List<Lane> turns = new ArrayList<>(List.of(Lane.NEW));
+
   private long nextSequence;
-  private boolean retriesHaveTurn;
 
   KeyQueues(FairQueue<KeyQueue<T>> ready, Function<T, ?> partitionOf) {
     this.ready = ready;
@@ -120,22 +125,53 @@ final class KeyQueues<T> {
   }
 
   /**
-   * Starts and returns a batch of new items, or one of the retries that are due. If both may start,
-   * they take turns. A retry brings along the items that have waited behind it.
+   * Starts and returns a batch of the items that are due in one lane. The lanes take turns. A retry
+   * brings along the items that have waited behind it.
+   *
+   * @param startNanos returns the time before which a lane must not start
    */
-  List<T> takeBatch(int size, boolean newMayStart, boolean retriesMayStart, long nowNanos) {
+  List<T> takeBatch(int size, ToLongFunction<Lane> startNanos, long nowNanos) {
     List<T> batch = new ArrayList<>();
-    if (!newMayStart && !retriesMayStart) {
-      return batch;
-    }
-    boolean retries = retriesMayStart && (retriesHaveTurn || !newMayStart);
-    retriesHaveTurn = !retries;
-    while (batch.size() < size && (retries ? nextDueNanos() <= nowNanos : hasReady())) {
-      KeyQueue<T> queue = requireNonNull(retries ? waiting.pollFirst() : ready.poll());
-      markRunning(queue);
-      queue.runFirst(size - batch.size(), batch);
+    for (int i = 0; i < turns.size() && batch.isEmpty(); i++) {
+      Lane lane = turns.get(i);
+      if (dueNanos(lane) <= nowNanos && startNanos.applyAsLong(lane) <= nowNanos) {
+        turns.add(turns.remove(i));
+        while (batch.size() < size && dueNanos(lane) <= nowNanos) {
+          KeyQueue<T> queue =
+              requireNonNull(lane == Lane.NEW ? ready.poll() : waitingIn(lane).pollFirst());
+          markRunning(queue);
+          queue.runFirst(size - batch.size(), batch);
+        }
+      }
     }
     return batch;
+  }
+
+  /** Returns when {@link #takeBatch} will have items, or {@link Ticks#NEVER}. */
+  long nextBatchNanos(ToLongFunction<Lane> startNanos) {
+    long next = Ticks.NEVER;
+    for (Lane lane : turns) {
+      next = Math.min(next, Math.max(dueNanos(lane), startNanos.applyAsLong(lane)));
+    }
+    return next;
+  }
+
+  private long dueNanos(Lane lane) {
+    if (lane == Lane.NEW) {
+      return hasReady() ? 0 : Ticks.NEVER;
+    }
+    return waitingIn(lane).isEmpty() ? Ticks.NEVER : waitingIn(lane).first().dueNanos;
+  }
+
+  private TreeSet<KeyQueue<T>> waitingIn(Lane lane) {
+    return waiting.computeIfAbsent(
+        lane,
+        unused -> {
+          turns.add(0, lane);
+          return new TreeSet<>(
+              Comparator.<KeyQueue<T>>comparingLong(queue -> queue.dueNanos)
+                  .thenComparingLong(queue -> queue.sequence));
+        });
   }
 
   /** Starts the head of a ready queue out of turn. */
@@ -166,11 +202,11 @@ final class KeyQueues<T> {
   }
 
   /** Suspends a running queue, with its head still in place, until the given time. */
-  void retryAt(KeyQueue<T> queue, long dueNanos) {
+  void retryAt(KeyQueue<T> queue, Lane lane, long dueNanos) {
     queue.state = State.WAITING;
     queue.dueNanos = dueNanos;
     queue.sequence = nextSequence++;
-    waiting.add(queue);
+    waitingIn(lane).add(queue);
   }
 
   private void makeReady(KeyQueue<T> queue) {
@@ -207,7 +243,7 @@ final class KeyQueues<T> {
     }
     if (queue.state == State.WAITING && queue.items.peekFirst() != firstBefore) {
       // The backoff belonged to the removed head.
-      waiting.remove(queue);
+      waiting.values().forEach(lane -> lane.remove(queue));
       if (!queue.items.isEmpty()) {
         makeReady(queue);
       }
@@ -215,11 +251,6 @@ final class KeyQueues<T> {
     if (queue.items.isEmpty()) {
       queues.remove(queue.key);
     }
-  }
-
-  /** Returns when the next waiting queue is due, or {@link Ticks#NEVER}. */
-  long nextDueNanos() {
-    return waiting.isEmpty() ? Ticks.NEVER : waiting.first().dueNanos;
   }
 
   /** Returns the first item of each key. */

@@ -96,7 +96,7 @@ public final class PollingConsumer<K, V> extends AbstractGroupMember<K, V>
   }
 
   private long nextDueNanos() {
-    return !ready.isEmpty() && engine.mayStart() ? 0 : engine.nextTakeNanos(1);
+    return ready.isEmpty() ? engine.nextTakeNanos(1) : 0;
   }
 
   @Override
@@ -162,8 +162,8 @@ public final class PollingConsumer<K, V> extends AbstractGroupMember<K, V>
     }
     long now = Ticks.now();
     List<PendingRecord> batch = new ArrayList<>();
-    if (engine.breaker.isOpen()) {
-      ready.forEach(record -> source.add(record, now)); // The engine chooses the trial.
+    if (engine.isHeldBack()) {
+      ready.forEach(record -> source.add(record, now)); // The engine sets their pace.
       ready.clear();
     }
     while (!ready.isEmpty() && batch.size() < max) {
@@ -251,7 +251,7 @@ public final class PollingConsumer<K, V> extends AbstractGroupMember<K, V>
   }
 
   private void onScheduledDecoded(List<PendingRecord> next, @Nullable Failure failure) {
-    engine.budget.callEnded(next.get(0));
+    engine.callEnded(next.get(0));
     source.workerFinished(next, 0);
     if (failure == null) {
       engine.succeeded(next);

@@ -2,6 +2,7 @@ package io.millrace.client.internal.group.source;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import io.millrace.client.internal.engine.Lane;
 import io.millrace.client.internal.group.source.KeyQueues.KeyQueue;
 import java.util.ArrayList;
 import java.util.HashMap;
@@ -39,8 +40,7 @@ class KeyQueuesProperties {
       switch (random.nextInt(drain ? 4 : 6)) {
         case 0, 1 -> {
           if (running.size() < workers) {
-            List<Item> batch =
-                queues.takeBatch(1, queues.hasReady(), queues.nextDueNanos() <= now, now);
+            List<Item> batch = queues.takeBatch(1, lane -> 0, now);
             if (!batch.isEmpty()) {
               Item item = batch.get(0);
               KeyQueue<Item> queue = queueOf.get(item.key());
@@ -57,7 +57,7 @@ class KeyQueuesProperties {
             KeyQueue<Item> queue = running.remove(random.nextInt(running.size()));
             Item item = queue.first();
             if (random.nextInt(5) == 0) {
-              queues.retryAt(queue, now + random.nextInt(10));
+              queues.retryAt(queue, Lane.RETRY, now + random.nextInt(10));
             } else {
               if (!item.stale()) {
                 handled.computeIfAbsent(item.key(), k -> new ArrayList<>()).add(item.number());

@@ -3,6 +3,7 @@ package io.millrace.client.internal.group.source;
 import static java.nio.charset.StandardCharsets.UTF_8;
 import static org.assertj.core.api.Assertions.assertThat;
 
+import io.millrace.client.internal.engine.Lane;
 import io.millrace.client.internal.group.source.KeyQueues.KeyQueue;
 import io.millrace.client.internal.util.Ticks;
 import java.util.HashMap;
@@ -27,7 +28,7 @@ class KeyQueuesTest {
   }
 
   private KeyQueue<String> take(long now) {
-    List<String> batch = queues.takeBatch(1, queues.hasReady(), queues.nextDueNanos() <= now, now);
+    List<String> batch = queues.takeBatch(1, lane -> 0, now);
     return batch.isEmpty() ? null : queueOf.get(batch.get(0));
   }
 
@@ -76,14 +77,15 @@ class KeyQueuesTest {
   void retryBlocksOnlyItsKey() {
     add(key("a"), "a1");
     add(key("a"), "a2");
-    queues.retryAt(take(0), 50);
+    queues.retryAt(take(0), Lane.RETRY, 50);
     add(key("b"), "b1");
-    assertThat(queues.nextDueNanos()).isEqualTo(50);
+    assertThat(queues.nextBatchNanos(lane -> lane == Lane.NEW ? Ticks.NEVER : 0)).isEqualTo(50);
     assertThat(takeAndFinish(49)).isEqualTo("b1");
     assertThat(takeAndFinish(49)).isNull();
     assertThat(takeAndFinish(50)).isEqualTo("a1");
     assertThat(takeAndFinish(50)).isEqualTo("a2");
-    assertThat(queues.nextDueNanos()).isEqualTo(Ticks.NEVER);
+    assertThat(queues.nextBatchNanos(lane -> lane == Lane.NEW ? Ticks.NEVER : 0))
+        .isEqualTo(Ticks.NEVER);
   }
 
   @Test
@@ -102,11 +104,12 @@ class KeyQueuesTest {
   @Test
   void removingTheHeadCancelsItsBackoff() {
     add(key("a"), "old");
-    queues.retryAt(take(0), 1_000);
+    queues.retryAt(take(0), Lane.RETRY, 1_000);
     add(key("a"), "new");
     assertThat(queues.remove("old"::equals)).containsExactly("old");
     assertThat(takeAndFinish(0)).isEqualTo("new");
-    assertThat(queues.nextDueNanos()).isEqualTo(Ticks.NEVER);
+    assertThat(queues.nextBatchNanos(lane -> lane == Lane.NEW ? Ticks.NEVER : 0))
+        .isEqualTo(Ticks.NEVER);
   }
 
   @Test

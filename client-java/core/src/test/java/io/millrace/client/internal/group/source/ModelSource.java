@@ -9,7 +9,6 @@ import io.millrace.client.internal.engine.RecordSource;
 import io.millrace.client.internal.group.source.KeyQueues.KeyQueue;
 import io.millrace.client.internal.util.Backoff;
 import io.millrace.client.internal.util.RateLimitedLog;
-import io.millrace.client.internal.util.Ticks;
 import java.nio.ByteBuffer;
 import java.util.ArrayList;
 import java.util.Comparator;
@@ -17,7 +16,6 @@ import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.SplittableRandom;
-import java.util.concurrent.TimeUnit;
 import java.util.function.LongSupplier;
 import java.util.stream.Stream;
 import org.slf4j.helpers.NOPLogger;
@@ -58,9 +56,7 @@ public final class ModelSource implements RecordSource<ModelSource.Item> {
 
   public ModelSource(int records, int keys, LongSupplier clock, long seed) {
     var log = new RateLimitedLog(NOPLogger.NOP_LOGGER, "model", Runnable::run);
-    long postponeNanos = TimeUnit.SECONDS.toNanos(5);
-    engine =
-        new Engine<>(this, new Counters(), log, postponeNanos, clock, new SplittableRandom(seed));
+    engine = new Engine<>(this, new Counters(), log, backoff, clock, new SplittableRandom(seed));
     for (int id = 0; id < records; id++) {
       var item = new Item(id, id % keys);
       byte[] key = ByteBuffer.allocate(Integer.BYTES).putInt(item.key).array();
@@ -72,7 +68,7 @@ public final class ModelSource implements RecordSource<ModelSource.Item> {
   @Override
   public List<Item> take(int max) {
     long now = engine.clock.getAsLong();
-    List<Item> batch = queues.takeBatch(max, queues.hasReady(), now >= retryDueNanos(), now);
+    List<Item> batch = queues.takeBatch(max, engine::startNanos, now);
     batch.sort(Comparator.comparingInt(item -> item.id));
     if (lastAttemptAlone && batch.size() > 1) {
       for (Item item : batch) {
@@ -86,17 +82,8 @@ public final class ModelSource implements RecordSource<ModelSource.Item> {
   }
 
   @Override
-  public void promoteNewest() {
-    ready.promoteNewest();
-  }
-
-  @Override
   public long nextTakeNanos(int max) {
-    return Math.min(queues.hasReady() ? 0 : Ticks.NEVER, retryDueNanos());
-  }
-
-  private long retryDueNanos() {
-    return Math.max(queues.nextDueNanos(), engine.budget.nextRetryNanos());
+    return queues.nextBatchNanos(engine::startNanos);
   }
 
   @Override
@@ -135,9 +122,8 @@ public final class ModelSource implements RecordSource<ModelSource.Item> {
   @Override
   public void defer(List<Item> items, Failure failure, long delayNanos) {
     for (Item item : items) {
-      item.isRetry = true;
       item.queue.runOnlyHead();
-      queues.retryAt(item.queue, engine.clock.getAsLong() + delayNanos);
+      queues.retryAt(item.queue, item.lane, engine.clock.getAsLong() + delayNanos);
     }
   }
 
@@ -152,8 +138,8 @@ public final class ModelSource implements RecordSource<ModelSource.Item> {
   public void release(List<Item> items) {
     for (Item item : items) {
       item.queue.runOnlyHead();
-      if (item.isRetry) {
-        queues.retryAt(item.queue, engine.clock.getAsLong());
+      if (item.isRetry()) {
+        queues.retryAt(item.queue, item.lane, engine.clock.getAsLong());
       } else {
         queues.putBack(item.queue);
       }
