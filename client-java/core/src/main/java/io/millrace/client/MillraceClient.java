@@ -12,6 +12,7 @@ import io.millrace.client.consumer.Reader;
 import io.millrace.client.consumer.ReaderConfig;
 import io.millrace.client.consumer.RecordHandler;
 import io.millrace.client.consumer.Subscription;
+import io.millrace.client.consumer.TransactionalHandler;
 import io.millrace.client.errors.UnreachableException;
 import io.millrace.client.internal.ClientContext;
 import io.millrace.client.internal.admin.AdminImpl;
@@ -22,6 +23,7 @@ import io.millrace.client.internal.group.source.AbstractGroupMember;
 import io.millrace.client.internal.group.source.FailurePublisher;
 import io.millrace.client.internal.group.source.HandlerSubscription;
 import io.millrace.client.internal.group.source.PollingConsumer;
+import io.millrace.client.internal.group.source.TransactionalSubscription;
 import io.millrace.client.internal.produce.ProducerImpl;
 import io.millrace.client.internal.queue.PollingQueueConsumer;
 import io.millrace.client.internal.queue.QueueWorkers;
@@ -211,6 +213,11 @@ public final class MillraceClient implements AutoCloseable {
    */
   public <K, V> TransactionalProducer<K, V> transactionalProducer(
       String transactionalId, ProducerConfig config, Serde<K> keySerde, Serde<V> valueSerde) {
+    return newTransactionalProducer(transactionalId, config, keySerde, valueSerde);
+  }
+
+  private <K, V> TransactionalProducerImpl<K, V> newTransactionalProducer(
+      String transactionalId, ProducerConfig config, Serde<K> keySerde, Serde<V> valueSerde) {
     checkOpen();
     Checks.transactionalId(transactionalId);
     var sends = new ProducerImpl<>(context, config, keySerde, valueSerde, senderName(), p -> {});
@@ -304,6 +311,53 @@ public final class MillraceClient implements AutoCloseable {
       AsyncRecordHandler<K, V> handler) {
     Checks.notNull("handler", handler);
     return joinGroup(config, keySerde, valueSerde, Handler.async(handler::handle));
+  }
+
+  /**
+   * Joins a consumer group in the background and calls a handler whose sends and acks commit
+   * together. The last two serdes are those of the records that it sends.
+   *
+   * @throws IllegalArgumentException in {@link AckMode#AT_MOST_ONCE}
+   */
+  public <K, V, A, B> Subscription subscribeTransactional(
+      ConsumerConfig config,
+      Serde<K> keySerde,
+      Serde<V> valueSerde,
+      Serde<A> sentKeySerde,
+      Serde<B> sentValueSerde,
+      TransactionalHandler<K, V, A, B> handler) {
+    ProducerConfig sends = ProducerConfig.builder().build();
+    return subscribeTransactional(
+        config, keySerde, valueSerde, sends, sentKeySerde, sentValueSerde, handler);
+  }
+
+  /**
+   * Like the method without {@code sends}, with settings such as the compression of the sent
+   * records. The subscription chooses their timeouts itself, from its session timeout.
+   */
+  public <K, V, A, B> Subscription subscribeTransactional(
+      ConsumerConfig config,
+      Serde<K> keySerde,
+      Serde<V> valueSerde,
+      ProducerConfig sends,
+      Serde<A> sentKeySerde,
+      Serde<B> sentValueSerde,
+      TransactionalHandler<K, V, A, B> handler) {
+    if (Checks.notNull("config", config).ackMode() == AckMode.AT_MOST_ONCE) {
+      throw new IllegalArgumentException(
+          "ackMode is AT_MOST_ONCE, but a transactional handler acknowledges a record together with what it sends; use another mode");
+    }
+    var decoder = new RecordDecoder<>(keySerde, valueSerde);
+    var body = new TransactionalSubscription.Body<>(handler, sentKeySerde, sentValueSerde);
+    var producer =
+        newTransactionalProducer(
+            TransactionalSubscription.transactionalId(config),
+            TransactionalSubscription.producerConfig(config, Checks.notNull("sends", sends)),
+            Serdes.bytes(),
+            Serdes.bytes());
+    FailurePublisher publisher = new FailurePublisher(context, admin, this::producer);
+    return start(
+        new TransactionalSubscription<>(context, config, decoder, publisher, body, producer));
   }
 
   private <K, V> Subscription joinGroup(

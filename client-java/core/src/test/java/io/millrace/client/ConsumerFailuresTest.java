@@ -11,6 +11,7 @@ import io.millrace.client.consumer.ConsumerRecord;
 import io.millrace.client.consumer.FailureHeaders;
 import io.millrace.client.consumer.FailureKind;
 import io.millrace.client.consumer.FailurePolicy;
+import io.millrace.client.consumer.Prefetch;
 import io.millrace.client.consumer.Reader;
 import io.millrace.client.consumer.RebalanceListener;
 import io.millrace.client.consumer.Subscription;
@@ -125,6 +126,25 @@ class ConsumerFailuresTest extends ConsumerFixture {
     down.set(false);
     await().until(() -> committed("one", 0) == 1);
     assertThat(cluster.values("one.g.dlq", 0)).contains("a1");
+  }
+
+  @Test
+  void startsNothingWhileWaitingDeadLettersTakeAQuarterOfThePrefetchBytes() {
+    produce("one", 0, 0, 500);
+    cluster.script(
+        (broker, kind, request) ->
+            kind == ApiKind.PRODUCE ? Fault.reject(ErrorCode.SERVER_ERROR) : Fault.NONE);
+    Subscription consumer =
+        client.subscribe(
+            config("one").prefetch(Prefetch.of(1_000).withBytes(100_000)).build(),
+            record -> {
+              throw new io.millrace.client.errors.PermanentFailureException("poison");
+            });
+
+    await().until(() -> consumer.health().contains("cannot be copied"));
+    assertThat(consumer.stats().failed()).isLessThan(25);
+    cluster.script((broker, kind, request) -> Fault.NONE);
+    await().until(() -> committed("one", 0) == 500);
   }
 
   @Test

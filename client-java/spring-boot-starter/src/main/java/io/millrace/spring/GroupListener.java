@@ -14,7 +14,7 @@ import java.lang.annotation.Target;
  * void bill(Order order) { ... }
  * </pre>
  *
- * <p>The method's only parameter is the record's value or a {@code ConsumerRecord<K, V>}. A {@code
+ * <p>The method's first parameter is the record's value or a {@code ConsumerRecord<K, V>}. A {@code
  * byte[]} is passed as it is, and a {@code String} is read as UTF-8. Any other type is read by the
  * {@code Serde} bean for that type or, without one, as a {@linkplain
  * io.millrace.client.serialization.Serdes#scalar scalar} or as JSON.
@@ -22,7 +22,10 @@ import java.lang.annotation.Target;
  * <p>A method that returns {@code void} is a {@link io.millrace.client.consumer.RecordHandler}, and
  * one that returns a {@code CompletionStage} is an {@link
  * io.millrace.client.consumer.AsyncRecordHandler}. Those describe the threading and the effect of
- * an exception. Any other signature fails the startup. Strings may contain placeholders.
+ * an exception. With a {@link io.millrace.client.consumer.HandlerTransaction} as its second
+ * parameter, the method is a {@link io.millrace.client.consumer.TransactionalHandler}, whose
+ * records are written like those of the injected producer. Any other signature fails the startup.
+ * Strings may contain placeholders.
  */
 @Documented
 @Target(ElementType.METHOD)

@@ -10,6 +10,7 @@ import io.millrace.client.consumer.Subscription;
 import io.millrace.client.consumer.SubscriptionControl;
 import io.millrace.client.metrics.ClientMetrics;
 import io.millrace.client.metrics.Instrumentation;
+import io.millrace.client.producer.ProducerConfig;
 import io.millrace.client.queue.QueueConsumerConfig;
 import io.millrace.client.queue.QueueRecord;
 import io.millrace.client.queue.QueueSubscription;
@@ -131,9 +132,10 @@ final class ListenerFactory {
     FailurePolicy.Builder policy = FailurePolicy.builder(settings);
     classifier(annotation.classifier()).ifPresent(policy::classifier);
     ConsumerConfig config = builder.failurePolicy(policy.build()).build();
-    if (config.ackMode() == AckMode.MANUAL) {
+    if (config.ackMode() == AckMode.MANUAL && !method.takesTransaction()) {
       throw new IllegalArgumentException(
-          "a listener cannot use ack.mode=manual; return a CompletionStage to acknowledge later");
+          "a listener cannot use ack.mode=manual without a HandlerTransaction; return a"
+              + " CompletionStage to acknowledge later");
     }
 
     Serde<Object> keys = serdes.reader(method.keyType());
@@ -143,13 +145,28 @@ final class ListenerFactory {
         config.group(),
         annotation.autoStartup(),
         method,
-        () -> subscribe(config, keys, values, method));
+        () -> subscribe(config, settings, keys, values, method));
   }
 
   private Subscription subscribe(
-      ConsumerConfig config, Serde<Object> keys, Serde<Object> values, ListenerMethod method) {
+      ConsumerConfig config,
+      Properties settings,
+      Serde<Object> keys,
+      Serde<Object> values,
+      ListenerMethod method) {
     Subscription member;
-    if (method.isBatch()) {
+    if (method.takesTransaction()) {
+      Serde<Object> writer = serdes.writer();
+      member =
+          client.subscribeTransactional(
+              config,
+              keys,
+              values,
+              ProducerConfig.from(settings),
+              writer,
+              writer,
+              (record, transaction) -> method.invokeIn(transaction, record));
+    } else if (method.isBatch()) {
       member =
           client.subscribeBatch(
               config, keys, values, all -> method.invokeBatch(all, ConsumerRecord::value));

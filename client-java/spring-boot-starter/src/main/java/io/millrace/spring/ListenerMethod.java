@@ -4,6 +4,7 @@ import static java.util.Objects.requireNonNull;
 import static org.springframework.core.annotation.AnnotatedElementUtils.hasAnnotation;
 
 import io.millrace.client.consumer.ConsumerRecord;
+import io.millrace.client.consumer.HandlerTransaction;
 import io.millrace.client.errors.PartialBatchException;
 import io.millrace.client.queue.QueueRecord;
 import java.lang.reflect.AnnotatedElement;
@@ -63,9 +64,16 @@ final class ListenerMethod {
               + " scope.future { ... } or call runBlocking { ... } in its body");
     }
     // Ignoring another result, such as a Mono, would acknowledge work that has not been done.
-    if (method.getParameterCount() != 1 || !(isAsync() || method.getReturnType() == void.class)) {
+    if (method.getParameterCount() != (takesTransaction() ? 2 : 1)
+        || !(isAsync() || method.getReturnType() == void.class)) {
       throw new IllegalArgumentException(
-          "a listener must have one parameter, and must return void or a CompletionStage");
+          "a listener must have one parameter, and must return void or a CompletionStage; a"
+              + " @GroupListener may take a HandlerTransaction after it");
+    }
+    if (takesTransaction() && (recordType != ConsumerRecord.class || batch || isAsync())) {
+      throw new IllegalArgumentException(
+          "only a @GroupListener that takes one record and returns void can take a"
+              + " HandlerTransaction; its calls are committed in batches anyway");
     }
     if (!isAsync()
         && (hasAnnotation(declared, Async.class) || hasAnnotation(target, Async.class))) {
@@ -117,6 +125,11 @@ final class ListenerMethod {
     return CompletionStage.class.isAssignableFrom(method.getReturnType());
   }
 
+  boolean takesTransaction() {
+    Class<?>[] types = method.getParameterTypes();
+    return types.length == 2 && types[1] == HandlerTransaction.class;
+  }
+
   ResolvableType keyType() {
     return takesRecord ? parameter.getGeneric(0) : ResolvableType.forClass(byte[].class);
   }
@@ -133,6 +146,12 @@ final class ListenerMethod {
   /** Like {@link #invoke}, for a method that must return a stage. */
   CompletionStage<?> invokeAsync(Object record, @Nullable Object value) throws Exception {
     return requireNonNull(invoke(record, value), "the handler returned null instead of a stage");
+  }
+
+  /** Like {@link #invoke}, for a method that takes a transaction. */
+  void invokeIn(HandlerTransaction<?, ?> transaction, ConsumerRecord<?, ?> record)
+      throws Exception {
+    call(takesRecord ? record : record.value(), transaction);
   }
 
   /** Passes a list that the method may change, for example to sort it. */
@@ -161,10 +180,10 @@ final class ListenerMethod {
     }
   }
 
-  private @Nullable CompletionStage<?> call(@Nullable Object argument) throws Exception {
+  private @Nullable CompletionStage<?> call(@Nullable Object... arguments) throws Exception {
     callers.add(Thread.currentThread());
     try {
-      return (CompletionStage<?>) method.invoke(bean, argument);
+      return (CompletionStage<?>) method.invoke(bean, arguments);
     } catch (InvocationTargetException e) {
       ReflectionUtils.rethrowException(e.getCause());
       throw e;

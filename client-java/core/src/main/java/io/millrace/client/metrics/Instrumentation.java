@@ -4,10 +4,14 @@ import static java.util.Objects.requireNonNullElse;
 
 import io.millrace.client.consumer.ConsumerRecord;
 import io.millrace.client.consumer.HandlerObserver;
+import io.millrace.client.internal.engine.Measurements;
 import io.millrace.client.internal.util.Checks;
 import io.millrace.client.producer.Producer;
 import io.millrace.client.producer.ProducerRecord;
+import io.millrace.client.producer.RecordMetadata;
 import java.util.List;
+import java.util.concurrent.CompletableFuture;
+import java.util.function.Function;
 
 /**
  * Lets {@link ClientMetrics} or {@link ClientTracing} see each send and each call of a handler.
@@ -32,6 +36,14 @@ public abstract class Instrumentation implements HandlerObserver {
   Instrumentation() {}
 
   abstract <K, V> Send<K, V> beginSend(ProducerRecord<K, V> record);
+
+  @Override
+  public final <K, V> CompletableFuture<RecordMetadata> observeSend(
+      ProducerRecord<K, V> record,
+      Function<ProducerRecord<K, V>, CompletableFuture<RecordMetadata>> send) {
+    Send<K, V> begun = beginSend(record);
+    return Measurements.measure(begun.measurement(), () -> send.apply(begun.record()));
+  }
 
   /** Returns the topic of a batch, or {@code multiple} if it mixes topics. */
   static String topicOf(List<ConsumerRecord<?, ?>> records) {

@@ -1,6 +1,5 @@
 package io.millrace.client.metrics;
 
-import io.millrace.client.internal.engine.Measurements;
 import io.millrace.client.producer.Producer;
 import io.millrace.client.producer.ProducerRecord;
 import io.millrace.client.producer.RecordMetadata;
@@ -13,14 +12,12 @@ record InstrumentedProducer<K, V>(Producer<K, V> producer, Instrumentation instr
 
   @Override
   public CompletableFuture<RecordMetadata> send(ProducerRecord<? super K, V> record) {
-    var send = instrumentation.beginSend(record);
-    return Measurements.measure(send.measurement(), () -> producer.send(send.record()));
+    return instrumentation.observeSend(record, producer::send);
   }
 
   @Override
   public CompletableFuture<RecordMetadata> trySend(ProducerRecord<? super K, V> record) {
-    var send = instrumentation.beginSend(record);
-    return Measurements.measure(send.measurement(), () -> producer.trySend(send.record()));
+    return instrumentation.observeSend(record, producer::trySend);
   }
 
   @Override

@@ -133,6 +133,7 @@ public abstract class Workers<T extends HeldRecord, R> implements StagedClose {
   private final Settings settings;
   private final Handler<R> handler;
   private final List<Thread> threads = new ArrayList<>();
+  private volatile List<Thread> otherThreads = List.of();
   private final Condition workAvailable;
   private final Condition idle;
   private final CountDownLatch terminated = new CountDownLatch(1);
@@ -198,10 +199,11 @@ public abstract class Workers<T extends HeldRecord, R> implements StagedClose {
 
   /** Starts the workers, and any other threads that the source needs. Called once. */
   public final void start(Thread... others) {
+    otherThreads = List.of(others);
     session.whenStopped().thenRun(this::closeAfterFailure);
     try {
       threads.forEach(Thread::start);
-      List.of(others).forEach(Thread::start);
+      otherThreads.forEach(Thread::start);
     } catch (OutOfMemoryError e) {
       lock.run(() -> session.fail(e)); // The caller gets no subscription that it could close.
       throw e;
@@ -396,6 +398,7 @@ public abstract class Workers<T extends HeldRecord, R> implements StagedClose {
   @Override
   public final boolean isInHandler() {
     return threads.contains(Thread.currentThread())
+        || otherThreads.contains(Thread.currentThread())
         || lock.get(this::calls).stream().anyMatch(call -> call.handlerCall.isOnCurrentThread());
   }
 

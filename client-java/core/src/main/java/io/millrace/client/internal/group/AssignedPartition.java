@@ -10,7 +10,6 @@ import io.millrace.client.consumer.FailureHeaders;
 import io.millrace.client.internal.fetch.Fetcher;
 import io.millrace.client.internal.group.Membership.Assigned;
 import io.millrace.client.internal.metadata.Call;
-import io.millrace.client.internal.util.SessionLock;
 import io.millrace.client.internal.util.Ticks;
 import io.millrace.common.MillraceException;
 import io.millrace.common.TopicPartition;
@@ -60,7 +59,7 @@ public final class AssignedPartition implements Fetcher.Filter {
 
   final ArrayDeque<AwaitingCommit> awaitingCommit = new ArrayDeque<>();
   private final String group;
-  private final SessionLock lock;
+  private final GroupSession session;
 
   State state = State.CLAIMING;
   int pendingRecords;
@@ -128,6 +127,9 @@ public final class AssignedPartition implements Fetcher.Filter {
   /** Whether the rebalance listener has been told of the assignment. */
   boolean announced;
 
+  /** Whether the release waits for the listener's {@code onRevoked}. */
+  boolean awaitsNotice;
+
   /** Whether this instance was closed by something other than a final commit or a seek. */
   boolean lost;
 
@@ -142,12 +144,16 @@ public final class AssignedPartition implements Fetcher.Filter {
 
   AssignedPartition(Assigned assignment, GroupSession session) {
     ConsumerConfig config = session.config;
-    this.lock = session.lock;
+    this.session = session;
     this.assignment = assignment;
     this.name = new TopicPartition(assignment.topic(), assignment.id().partition());
     this.group = config.group();
     this.atMostOnce = config.ackMode() == AckMode.AT_MOST_ONCE;
     this.manualAck = config.ackMode() == AckMode.MANUAL;
+  }
+
+  public GroupSession session() {
+    return session;
   }
 
   public boolean isActive() {
@@ -161,6 +167,13 @@ public final class AssignedPartition implements Fetcher.Filter {
   /** Returns whether progress can be committed. */
   public boolean isClaimed() {
     return progress != null && state != State.CLOSED;
+  }
+
+  /** Returns whether the application has processed all pending records. */
+  boolean onlyAwaitsAcks() {
+    return isClaimed()
+        && pendingRecords == awaitingAck.size()
+        && awaitingAck.values().stream().allMatch(record -> record.processed);
   }
 
   ByteString topicId() {
@@ -198,7 +211,7 @@ public final class AssignedPartition implements Fetcher.Filter {
   /** Takes the session lock once for a whole batch, because {@link #check} requires it. */
   @Override
   public boolean checkBatch(Supplier<Boolean> checks) {
-    return lock.get(checks);
+    return session.lock.get(checks);
   }
 
   /** Decides whether the fetcher delivers a record, and opens its offset if it does. */
@@ -265,7 +278,12 @@ public final class AssignedPartition implements Fetcher.Filter {
         switch (state) {
           case CLAIMING -> name + ": claiming with epoch " + assignment.claimEpoch();
           case ACTIVE -> fetch().health() + "; " + progress + (paused ? "; paused" : "");
-          case RELEASING, CLOSED -> name + ": releasing, " + pendingRecords + " records in flight";
+          case RELEASING, CLOSED ->
+              name
+                  + ": releasing, "
+                  + pendingRecords
+                  + " records in flight"
+                  + (awaitsNotice ? ", before the end of onRevoked" : "");
         };
     if (parkedRecords > 0) {
       text += "; " + describeRetries();

@@ -74,6 +74,7 @@ final class Commits {
   /** Commits all new progress now. A partition that cannot commit yet does so as soon as it can. */
   void flush() {
     flush(session.partitions.values());
+    session.revocations.check();
   }
 
   private void flush(Collection<AssignedPartition> partitions) {
@@ -88,7 +89,10 @@ final class Commits {
         continue;
       }
       // The final commit also releases the claim, so it is sent even without new progress.
-      boolean release = partition.state == State.RELEASING && partition.pendingRecords == 0;
+      boolean release =
+          partition.state == State.RELEASING
+              && partition.pendingRecords == 0
+              && !partition.awaitsNotice;
       if (release || partition.committedVersion != partition.progress().version()) {
         CommitCall call = new CommitCall(partition, Snapshot.of(partition, release), 0);
         partition.request = call;

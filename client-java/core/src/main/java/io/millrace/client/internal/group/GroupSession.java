@@ -69,6 +69,8 @@ public final class GroupSession implements Session {
 
   private static final Logger LOG = LoggerFactory.getLogger(GroupSession.class);
 
+  public final Revocations revocations;
+
   final ClientContext context;
   final ConsumerConfig config;
   final String memberId = UUID.randomUUID().toString();
@@ -97,13 +99,12 @@ public final class GroupSession implements Session {
   private @Nullable MillraceException fatalError;
 
   /**
-   * @param batchSize the most records that a worker takes at once. The default prefetch grows to
-   *     two batches per worker.
+   * @param defaultPrefetch how many records to prefetch at least, unless the application has chosen
    */
-  public GroupSession(ClientContext context, ConsumerConfig config, int batchSize) {
+  public GroupSession(ClientContext context, ConsumerConfig config, int defaultPrefetch) {
     Prefetch prefetch = config.prefetch();
-    if (batchSize > 1 && prefetch.records() == Prefetch.DEFAULT_RECORDS) {
-      int records = Math.max(prefetch.records(), 2 * batchSize * config.workers());
+    if (prefetch.records() == Prefetch.DEFAULT_RECORDS) {
+      int records = Math.max(prefetch.records(), defaultPrefetch);
       prefetch = new Prefetch(records, prefetch.bytes(), prefetch.maxPollRecords());
     }
 
@@ -113,6 +114,7 @@ public final class GroupSession implements Session {
         ReaderConfig.builder().prefetch(prefetch).dataLossPolicy(config.dataLossPolicy()).build();
     this.fetcher = new Fetcher(context, fetchConfig, config.group(), memberId);
     this.claims = new Claims(this);
+    this.revocations = new Revocations(this);
     this.commits = new Commits(this);
     this.coordinator = new CoordinatorClient(this);
   }
@@ -242,6 +244,7 @@ public final class GroupSession implements Session {
       partition.state = State.RELEASING;
       partition.fetch().remove();
       withdraw(partition);
+      revocations.add(partition);
       commits.flush();
     } else if (partition.state == State.CLAIMING) {
       // A claim in flight may still be granted, and must then be released.
@@ -290,6 +293,13 @@ public final class GroupSession implements Session {
       announceEnd(partition, listener -> listener.onLost(partition.name));
     }
     claims.start(replace(partition));
+  }
+
+  /** Drops a partition and claims it again, so that its leader decides what is processed. */
+  public void reclaimIfClaimed(AssignedPartition partition, MillraceException reason) {
+    if (partition.isClaimed()) {
+      reclaim(partition, reason);
+    }
   }
 
   private AssignedPartition replace(AssignedPartition closed) {
@@ -383,8 +393,12 @@ public final class GroupSession implements Session {
 
   // Records
 
-  /** Moves fetched records to the dispatcher. Called by one thread at a time, without the lock. */
+  /**
+   * Gives notice of revoked partitions, and moves fetched records to the dispatcher. Called by one
+   * thread at a time, without the lock.
+   */
   public void takeRecords(int maxRecords) {
+    revocations.giveNotices();
     List<Fetcher.Delivery> fetched = fetcher.take(maxRecords);
     lock.run(
         () -> {
@@ -501,7 +515,9 @@ public final class GroupSession implements Session {
   public @Nullable PendingRecord findPending(ConsumerRecord<?, ?> record) {
     AssignedPartition partition = partitions.get(record.topicPartition());
     PendingRecord pending = partition == null ? null : partition.awaitingAck.get(record.offset());
-    return pending != null && pending.delivered() == record ? pending : null;
+    return pending != null && pending.delivered() == record && !pending.isAcknowledged()
+        ? pending
+        : null;
   }
 
   /** Marks a record as processed, so that the next commit includes it. */
@@ -549,6 +565,21 @@ public final class GroupSession implements Session {
       if (partition.gapLimitReached) {
         fetcher.wakeup();
       }
+    }
+  }
+
+  /** Notes that the application has processed records, and has yet to acknowledge them. */
+  public void awaitAcks(List<PendingRecord> records) {
+    records.forEach(PendingRecord::awaitAck);
+    revocations.check();
+  }
+
+  /**
+   * Like {@link #awaitAcks}, for a transactional handler. Does nothing if the record has its ack.
+   */
+  public void hold(PendingRecord record) {
+    if (record.hold()) {
+      revocations.check();
     }
   }
 
@@ -676,7 +707,7 @@ public final class GroupSession implements Session {
 
   private void notifyListener(Consumer<RebalanceListener> event) {
     // Queued under the lock, so that events from different threads stay in order.
-    context.callbacks().execute(() -> event.accept(config.rebalanceListener()));
+    revocations.queue(() -> event.accept(config.rebalanceListener()));
   }
 
   private void reportError(MillraceException error) {
@@ -690,6 +721,13 @@ public final class GroupSession implements Session {
     checkNotFailed();
     if (closing) {
       throw context.closedError("consumer");
+    }
+  }
+
+  /** Like {@link #checkOpen}, but lets {@code onRevoked} commit during a close. */
+  public void checkMayCommit() {
+    if (stopped || !revocations.isInNotice()) {
+      checkOpen();
     }
   }
 

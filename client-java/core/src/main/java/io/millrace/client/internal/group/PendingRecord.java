@@ -30,6 +30,9 @@ public final class PendingRecord extends HeldRecord {
   /** Whether the record gets its final action, which is not a success for the stall monitor. */
   public boolean givenUp;
 
+  /** What the running call of a transactional handler has done, or null. */
+  public volatile @Nullable Object result;
+
   private final AssignedPartition partition;
   private ConsumerRecord<byte[], byte[]> record;
 
@@ -39,7 +42,10 @@ public final class PendingRecord extends HeldRecord {
   /** Whether the application has processed the record, and only its manual ack is missing. */
   boolean processed;
 
+  private boolean committing;
+  private boolean hasCredit = true;
   private boolean parked;
+  private long extraBytes;
   private boolean settled;
 
   /** The acks of the unfinished transaction that includes this record, or null. */
@@ -94,7 +100,7 @@ public final class PendingRecord extends HeldRecord {
    * application that acknowledges every 500 large records would reach the byte limit first, and
    * wait forever.
    */
-  public void awaitAck() {
+  void awaitAck() {
     processed = true;
     if (settled) {
       return;
@@ -122,7 +128,53 @@ public final class PendingRecord extends HeldRecord {
       if (partition.parkedRecords++ == 0) {
         partition.parkedSinceNanos = Ticks.now();
       }
+      returnCredit();
+    }
+  }
+
+  private void returnCredit() {
+    if (hasCredit) {
+      hasCredit = false;
+      extraBytes += PARKED_BYTES;
       partition.releaseCredit(1, -PARKED_BYTES);
+    }
+  }
+
+  /**
+   * Frees the credit of a record that a transactional handler has left for a later call to
+   * acknowledge. Otherwise, the first halves of a join could keep the second halves out. Returns
+   * false if the record has its ack.
+   */
+  boolean hold() {
+    if (!isAcknowledged()) {
+      processed = true;
+      returnCredit();
+    }
+    return !isAcknowledged();
+  }
+
+  /** Reserves the record for an ack that is on its way. Returns false if it already has one. */
+  public boolean beginCommit() {
+    boolean free = !isAcknowledged();
+    committing = true;
+    processed = false;
+    return free;
+  }
+
+  public void cancelCommit() {
+    committing = false;
+  }
+
+  /** Returns whether the record is settled, or has an ack that waits for its transaction. */
+  public boolean isAcknowledged() {
+    return settled || committing;
+  }
+
+  /** Counts further memory against the byte limit, until the record is settled. */
+  public void addBytes(long bytes) {
+    if (!settled) {
+      extraBytes += bytes;
+      partition.releaseCredit(0, -bytes);
     }
   }
 
@@ -147,12 +199,12 @@ public final class PendingRecord extends HeldRecord {
   }
 
   int credit() {
-    return parked ? 0 : 1;
+    return hasCredit ? 1 : 0;
   }
 
   /** Returns how much of the byte limit the record takes. */
   long bytes() {
-    return Fetcher.sizeOf(record) + (parked ? PARKED_BYTES : 0);
+    return Fetcher.sizeOf(record) + extraBytes;
   }
 
   /** Returns whether the caller must release the record's credit. Idempotent. */

@@ -30,6 +30,11 @@ import org.jspecify.annotations.Nullable;
  */
 public final class TransactionAcks {
 
+  /** A consumer whose records a transaction can acknowledge. */
+  public interface Source {
+    TransactionAcks newTransactionAcks();
+  }
+
   private final GroupSession session;
   private final Map<AssignedPartition, List<PendingRecord>> records = new LinkedHashMap<>();
 
@@ -57,11 +62,20 @@ public final class TransactionAcks {
     if (pending == null) {
       notPending = record;
     } else if (pending.transaction == null) {
-      pending.transaction = this;
-      records.computeIfAbsent(pending.partition(), p -> new ArrayList<>()).add(pending);
+      addPending(pending);
     } else if (pending.transaction != this) {
       throw new IllegalStateException(pending + " is already part of another transaction");
     }
+  }
+
+  /** Adds a record that is in no other transaction. Requires the session lock. */
+  public void addPending(PendingRecord pending) {
+    pending.transaction = this;
+    records.computeIfAbsent(pending.partition(), p -> new ArrayList<>()).add(pending);
+  }
+
+  public boolean isEmpty() {
+    return records.isEmpty() && notPending == null;
   }
 
   /**
@@ -130,7 +144,7 @@ public final class TransactionAcks {
   private void checkPending() {
     ConsumerRecord<?, ?> stale =
         all().stream()
-            .filter(PendingRecord::isSettled)
+            .filter(record -> record.isSettled() || record.isStale())
             .<ConsumerRecord<?, ?>>map(PendingRecord::record)
             .findFirst()
             .orElse(notPending);
@@ -166,13 +180,7 @@ public final class TransactionAcks {
   /** Drops the partitions and claims them again, so that their leaders decide what is processed. */
   public void reclaim(MillraceException reason) {
     session.lock.run(
-        () -> {
-          for (AssignedPartition partition : records.keySet()) {
-            if (partition.isClaimed()) {
-              session.reclaim(partition, reason);
-            }
-          }
-        });
+        () -> records.keySet().forEach(partition -> session.reclaimIfClaimed(partition, reason)));
   }
 
   private List<PendingRecord> all() {

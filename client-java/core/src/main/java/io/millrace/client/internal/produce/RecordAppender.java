@@ -17,13 +17,11 @@ import io.millrace.client.producer.ProducerConfig;
 import io.millrace.client.producer.ProducerRecord;
 import io.millrace.client.producer.RecordMetadata;
 import io.millrace.common.ErrorCode;
-import io.millrace.common.Header;
 import io.millrace.common.MillraceException;
 import io.millrace.common.Outcome;
 import io.millrace.common.QueueHeaders;
 import io.millrace.protocol.batch.BatchHeader;
 import io.millrace.protocol.batch.BatchValidator;
-import io.millrace.protocol.batch.BatchWriter;
 import java.util.Map;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
@@ -49,11 +47,6 @@ final class RecordAppender {
     this.callbacks = context.callbacks();
     this.routes = sender.routes;
     this.sender = sender;
-  }
-
-  private static long recordBytes(ProducerRecord<byte[], byte[]> record) {
-    return BatchWriter.singleRecordBatchBytes(record.key(), record.value(), record.headers())
-        - BatchHeader.SIZE;
   }
 
   /**
@@ -112,7 +105,7 @@ final class RecordAppender {
     if (timestamp != null) {
       Checks.atLeast("timestampMillis", timestamp, BatchHeader.NO_TIMESTAMP);
     }
-    long bytes = recordBytes(record);
+    long bytes = ProducerRecords.bytesOf(record);
     if (bytes + ProducerBatch.RECORD_OVERHEAD_BYTES > budget.limit()) {
       throw new RecordTooLargeException(
           "the record is %s bytes but the buffer holds only %s; increase bufferBytes"
@@ -159,28 +152,12 @@ final class RecordAppender {
     if (!budget.tryReserve(memory)) {
       throw bufferFull();
     }
-    if (route.enqueue(new TopicRoute.Waiting(copyOf(record), future, memory, Ticks.now()))) {
+    if (route.enqueue(
+        new TopicRoute.Waiting(ProducerRecords.copyOf(record), future, memory, Ticks.now()))) {
       return true;
     }
     budget.release(memory);
     return false;
-  }
-
-  /** The application may fill its arrays again as soon as {@code send} has returned. */
-  private static ProducerRecord<byte[], byte[]> copyOf(ProducerRecord<byte[], byte[]> record) {
-    return new ProducerRecord<>(
-        record.topic(),
-        record.partition(),
-        copyOf(record.key()),
-        copyOf(record.value()),
-        record.headers().stream()
-            .map(each -> new Header(each.key(), copyOf(each.value())))
-            .toList(),
-        record.timestampMillis());
-  }
-
-  private static byte @Nullable [] copyOf(byte @Nullable [] bytes) {
-    return bytes == null ? null : bytes.clone();
   }
 
   /** Appends a record that was waiting for metadata. The sender holds the route's lock. */
@@ -192,7 +169,7 @@ final class RecordAppender {
           route,
           resolved,
           record,
-          recordBytes(record),
+          ProducerRecords.bytesOf(record),
           Math.max(0, System.currentTimeMillis() - waited),
           waiting.sinceNanos(),
           waiting.future(),

@@ -4,7 +4,6 @@ import io.millrace.client.consumer.Consumer;
 import io.millrace.client.consumer.ConsumerRecord;
 import io.millrace.client.internal.ClientContext;
 import io.millrace.client.internal.group.TransactionAcks;
-import io.millrace.client.internal.group.source.AbstractGroupMember;
 import io.millrace.client.internal.produce.ProducerImpl;
 import io.millrace.client.internal.util.Checks;
 import io.millrace.client.internal.util.Deadline;
@@ -30,7 +29,7 @@ final class OpenTransaction<K, V> implements Transaction<K, V> {
   private final TransactionRef ref;
   private final Duration timeout;
   private final Thread owner = Thread.currentThread();
-  private final Map<Consumer<?, ?>, TransactionAcks> acks = new LinkedHashMap<>();
+  private final Map<Object, TransactionAcks> acks = new LinkedHashMap<>();
 
   /** The unfinished sends, plus one until {@link #prepare} is called. */
   private final AtomicLong unfinished = new AtomicLong(1);
@@ -71,8 +70,8 @@ final class OpenTransaction<K, V> implements Transaction<K, V> {
       result.complete(ack);
       finishOne();
     } else {
+      result.completeExceptionally(error); // First, so that the abort finds the send that failed.
       stored.completeExceptionally(error);
-      result.completeExceptionally(error);
     }
   }
 
@@ -86,7 +85,7 @@ final class OpenTransaction<K, V> implements Transaction<K, V> {
   public void ack(Consumer<?, ?> consumer, Collection<? extends ConsumerRecord<?, ?>> records) {
     perform(
         () -> {
-          if (!(Checks.notNull("consumer", consumer) instanceof AbstractGroupMember<?, ?> member)) {
+          if (!(Checks.notNull("consumer", consumer) instanceof TransactionAcks.Source member)) {
             throw new IllegalArgumentException(
                 "pass the consumer that the client returned, not a wrapper");
           }
@@ -95,6 +94,12 @@ final class OpenTransaction<K, V> implements Transaction<K, V> {
           empty &= Checks.notNull("records", records).isEmpty();
           ofConsumer.add(records);
         });
+  }
+
+  /** Acknowledges records that the caller has collected itself. */
+  void ack(TransactionAcks collected) {
+    acks.put(collected, collected);
+    empty &= collected.isEmpty();
   }
 
   /** Runs an operation. If it throws, the transaction must not commit without it. */

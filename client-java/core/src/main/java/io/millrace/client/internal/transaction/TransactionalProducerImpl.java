@@ -53,6 +53,19 @@ public final class TransactionalProducerImpl<K, V> implements TransactionalProdu
   @Override
   public void transact(Consumer<Transaction<K, V>> body) {
     Checks.notNull("body", body);
+    runTransaction(body::accept);
+  }
+
+  /** Like {@link #transact(Consumer)}, and acknowledges these records. */
+  public void transact(TransactionAcks acks, Consumer<Transaction<K, V>> body) {
+    runTransaction(
+        transaction -> {
+          transaction.ack(acks);
+          body.accept(transaction);
+        });
+  }
+
+  private void runTransaction(Consumer<OpenTransaction<K, V>> body) {
     if (turn.isHeldByCurrentThread()) {
       throw new IllegalStateException("transactions cannot be nested");
     }
@@ -88,7 +101,7 @@ public final class TransactionalProducerImpl<K, V> implements TransactionalProdu
     return new OpenTransaction<>(context, producer, ref, config.deliveryTimeout());
   }
 
-  private void run(Consumer<Transaction<K, V>> body, OpenTransaction<K, V> transaction) {
+  private void run(Consumer<OpenTransaction<K, V>> body, OpenTransaction<K, V> transaction) {
     boolean returned = false;
     try {
       body.accept(transaction);

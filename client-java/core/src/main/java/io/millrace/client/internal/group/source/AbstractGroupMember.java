@@ -29,17 +29,18 @@ import java.util.Set;
 import java.util.stream.Stream;
 
 /** Implements the {@link GroupMember} operations that do not depend on the delivery style. */
-public abstract class AbstractGroupMember<K, V> implements GroupMember, Dispatcher {
+public abstract class AbstractGroupMember<K, V>
+    implements GroupMember, Dispatcher, TransactionAcks.Source {
 
   final ConsumerConfig config;
   final GroupSession session;
   final SessionLock lock;
   final GroupSource source;
   final RecordDecoder<K, V> decoder;
+  final FinalActions finalActions;
 
   private final ClientContext context;
   private final FailurePublisher publisher;
-  private final FinalActions finalActions;
   private final StallMonitor monitor;
 
   AbstractGroupMember(
@@ -47,12 +48,12 @@ public abstract class AbstractGroupMember<K, V> implements GroupMember, Dispatch
       ConsumerConfig config,
       RecordDecoder<K, V> decoder,
       FailurePublisher publisher,
-      int batchSize) {
+      int defaultPrefetch) {
     this.context = context;
     this.config = Checks.notNull("config", config);
     this.decoder = decoder;
     this.publisher = publisher;
-    this.session = new GroupSession(context, config, batchSize);
+    this.session = new GroupSession(context, config, defaultPrefetch);
     this.lock = session.lock();
     this.finalActions = new FinalActions(session, publisher);
     this.source = new GroupSource(session, finalActions, this::onRecordsReady);
@@ -93,7 +94,7 @@ public abstract class AbstractGroupMember<K, V> implements GroupMember, Dispatch
   @Override
   public final boolean ack(ConsumerRecord<?, ?> record) {
     Checks.notNull("record", record);
-    requireManualAcks();
+    requireManualAcks(config);
     return lock.get(
         () -> {
           PendingRecord pending = session.findPending(record);
@@ -104,13 +105,13 @@ public abstract class AbstractGroupMember<K, V> implements GroupMember, Dispatch
         });
   }
 
-  /** Starts collecting the records that one transaction acknowledges. */
+  @Override
   public final TransactionAcks newTransactionAcks() {
-    requireManualAcks();
+    requireManualAcks(config);
     return new TransactionAcks(session);
   }
 
-  private void requireManualAcks() {
+  static void requireManualAcks(ConsumerConfig config) {
     if (config.ackMode() != AckMode.MANUAL) {
       throw new IllegalStateException("ack requires AckMode.MANUAL, not " + config.ackMode());
     }
@@ -182,7 +183,8 @@ public abstract class AbstractGroupMember<K, V> implements GroupMember, Dispatch
     return problems();
   }
 
-  private Stream<Stall> problems() {
+  /** Returns the stalls that need attention. Called under the lock. */
+  Stream<Stall> problems() {
     return Stream.concat(finalActions.stall().stream(), monitor.stalls().stream());
   }
 

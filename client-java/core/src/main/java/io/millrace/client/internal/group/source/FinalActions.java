@@ -32,8 +32,11 @@ final class FinalActions {
   private static final Logger LOG = LoggerFactory.getLogger(FinalActions.class);
   private static final Backoff PUBLISH_BACKOFF = new Backoff(100, 5_000);
 
+  /** The approximate heap usage of a dead letter without its stack trace and reason. */
+  private static final int LETTER_BYTES = 1_024;
+
   private record DeadLetter(
-      PendingRecord source, String topic, FailureHeaders headers, Runnable onDone) {}
+      PendingRecord source, String topic, FailureHeaders headers, long bytes, Runnable onDone) {}
 
   private final GroupSession session;
   private final ConsumerConfig config;
@@ -41,6 +44,7 @@ final class FinalActions {
   private final Map<PendingRecord, Stall> stalled = new LinkedHashMap<>();
   private final RateLimitedLog actionLog;
   private final RateLimitedLog stallLog;
+  private long waitingBytes;
 
   FinalActions(GroupSession session, FailurePublisher publisher) {
     this.session = session;
@@ -70,6 +74,7 @@ final class FinalActions {
     String reason = FailureHeaders.reasonOf(failure.cause());
     actionLog.warn(
         "moving " + source + " to dead-letter topic " + topic + ": " + reason, failure.cause());
+    String stack = FailureHeaders.stackOf(failure.cause());
     long nowMillis = System.currentTimeMillis();
     long failingNanos = Math.max(0, Ticks.now() - source.failingSinceNanos);
     var headers =
@@ -82,10 +87,13 @@ final class FinalActions {
             Math.max(1, source.failures),
             failure.kind(),
             reason,
-            FailureHeaders.stackOf(failure.cause()),
+            stack,
             nowMillis - TimeUnit.NANOSECONDS.toMillis(failingNanos),
             nowMillis);
-    publish(new DeadLetter(source, topic, headers, onDone), 0);
+    long bytes = LETTER_BYTES + reason.length() + stack.length();
+    source.addBytes(bytes);
+    waitingBytes += bytes;
+    publish(new DeadLetter(source, topic, headers, bytes, onDone), 0);
   }
 
   private void publish(DeadLetter letter, int retries) {
@@ -113,6 +121,7 @@ final class FinalActions {
       return;
     }
     stalled.remove(source);
+    waitingBytes -= letter.bytes();
     letter.onDone().run();
   }
 
@@ -140,6 +149,11 @@ final class FinalActions {
     }
     session.counters().dropped++;
     session.acknowledge(record);
+  }
+
+  /** Returns how much memory the unwritten dead letters take, beyond that of their records. */
+  long waitingBytes() {
+    return waitingBytes;
   }
 
   /** Describes the oldest dead letter that cannot be written. */

@@ -17,6 +17,7 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.TimeUnit;
 import java.util.stream.Stream;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Holds the records of a group member for the {@link Engine}, and stores their outcomes as the
@@ -38,6 +39,9 @@ final class GroupSource implements RecordSource<PendingRecord> {
 
   /** The records of a polling consumer's last poll, which it has not finished yet. */
   final List<PendingRecord> lastPoll = new ArrayList<>();
+
+  /** Stores the successes of a transactional handler. Null for any other consumer. */
+  @Nullable Committer committer;
 
   private final FairQueue<KeyQueue<PendingRecord>> readyQueues = new FairQueue<>();
   private final KeyQueues<PendingRecord> queues =
@@ -113,7 +117,7 @@ final class GroupSource implements RecordSource<PendingRecord> {
 
   @Override
   public List<PendingRecord> take(int max) {
-    if (session.isStopped()) {
+    if (!mayTake()) {
       return List.of();
     }
     List<PendingRecord> batch = queues.takeBatch(max, lane -> startNanos(lane, max), Ticks.now());
@@ -126,7 +130,17 @@ final class GroupSource implements RecordSource<PendingRecord> {
 
   @Override
   public long nextTakeNanos(int max) {
-    return session.isStopped() ? Ticks.NEVER : queues.nextBatchNanos(lane -> startNanos(lane, max));
+    return mayTake() ? queues.nextBatchNanos(lane -> startNanos(lane, max)) : Ticks.NEVER;
+  }
+
+  /**
+   * Starts nothing while results pile up that cannot be written. The byte limit only stops fetches,
+   * and each of the 100,000 small records that may be here already can gain a stack trace of 4 KB.
+   */
+  private boolean mayTake() {
+    long results = committer == null ? 0 : committer.waitingBytes();
+    return !session.isStopped()
+        && finalActions.waitingBytes() + results <= config.prefetch().bytes() / 4;
   }
 
   private long startNanos(Lane lane, int size) {
@@ -159,6 +173,9 @@ final class GroupSource implements RecordSource<PendingRecord> {
   @Override
   public void workerFinished(List<PendingRecord> taken, long elapsedNanos) {
     readyQueues.workerFinished(taken.get(0).partition(), elapsedNanos);
+    if (committer != null) {
+      taken.forEach(committer::discard);
+    }
   }
 
   // Outcomes
@@ -171,9 +188,13 @@ final class GroupSource implements RecordSource<PendingRecord> {
   @Override
   public void succeeded(List<PendingRecord> records) {
     dequeue(records);
+    if (committer != null) {
+      records.forEach(committer::add);
+      return;
+    }
     session.counters().handled += records.size();
     if (config.ackMode() == AckMode.MANUAL) {
-      records.forEach(PendingRecord::awaitAck);
+      session.awaitAcks(records);
     } else {
       session.acknowledge(records);
     }

@@ -20,6 +20,7 @@ import java.time.Duration;
 import java.util.List;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.locks.Condition;
+import java.util.function.BiFunction;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
@@ -29,8 +30,7 @@ import org.slf4j.LoggerFactory;
  * Implements {@link Subscription} with one thread that queues fetched records, and {@link Workers}
  * that call the handler. State is guarded by the session lock.
  */
-public final class HandlerSubscription<K, V> extends AbstractGroupMember<K, V>
-    implements Subscription {
+public class HandlerSubscription<K, V> extends AbstractGroupMember<K, V> implements Subscription {
 
   private static final Logger LOG = LoggerFactory.getLogger(HandlerSubscription.class);
 
@@ -40,25 +40,32 @@ public final class HandlerSubscription<K, V> extends AbstractGroupMember<K, V>
   private static final long FETCH_WAIT_NANOS = TimeUnit.SECONDS.toNanos(1);
   private static final long SLOW_HANDLER_NANOS = TimeUnit.SECONDS.toNanos(1);
 
-  private final GroupWorkers workers;
+  final Workers<PendingRecord, ?> workers;
+
   private final Condition workerIdle = lock.newCondition();
   private boolean busy;
 
   /** Null unless the application has paused the subscription. */
   private @Nullable Stall pause;
 
-  private final class GroupWorkers extends Workers<PendingRecord, ConsumerRecord<K, V>> {
+  private final class GroupWorkers<R> extends Workers<PendingRecord, R> {
     private final boolean takesBatches;
+    private final BiFunction<PendingRecord, ConsumerRecord<K, V>, R> input;
 
-    GroupWorkers(ClientContext context, Settings settings, Handler<ConsumerRecord<K, V>> handler) {
+    GroupWorkers(
+        ClientContext context,
+        Settings settings,
+        BiFunction<PendingRecord, ConsumerRecord<K, V>, R> input,
+        Handler<R> handler) {
       super(context, HandlerSubscription.this.session, source.engine, settings, handler);
       this.takesBatches = handler.takesBatches();
+      this.input = input;
     }
 
     @Override
-    protected @Nullable ConsumerRecord<K, V> decode(PendingRecord record) throws IOException {
-      boolean acknowledged = config.ackMode() == AckMode.MANUAL && lock.get(record::isSettled);
-      return acknowledged ? null : record.decode(decoder);
+    protected @Nullable R decode(PendingRecord record) throws IOException {
+      boolean acknowledged = config.ackMode() == AckMode.MANUAL && lock.get(record::isAcknowledged);
+      return acknowledged ? null : input.apply(record, record.decode(decoder));
     }
 
     @Override
@@ -83,7 +90,28 @@ public final class HandlerSubscription<K, V> extends AbstractGroupMember<K, V>
       RecordDecoder<K, V> decoder,
       FailurePublisher publisher,
       Handler<ConsumerRecord<K, V>> handler) {
-    super(context, config, decoder, publisher, handler.takesBatches() ? config.batchSize() : 1);
+    this(
+        context,
+        config,
+        decoder,
+        publisher,
+        handler.takesBatches() ? 2 * config.batchSize() * config.workers() : 0,
+        (pending, record) -> record,
+        handler);
+  }
+
+  /**
+   * @param input makes what the handler gets for a record, without the lock
+   */
+  <R> HandlerSubscription(
+      ClientContext context,
+      ConsumerConfig config,
+      RecordDecoder<K, V> decoder,
+      FailurePublisher publisher,
+      int defaultPrefetch,
+      BiFunction<PendingRecord, ConsumerRecord<K, V>, R> input,
+      Handler<R> handler) {
+    super(context, config, decoder, publisher, defaultPrefetch);
     var settings =
         new Workers.Settings(
             config.group(),
@@ -92,13 +120,18 @@ public final class HandlerSubscription<K, V> extends AbstractGroupMember<K, V>
             handler.takesBatches() ? config.batchSize() : 1,
             config.handlerTimeout(),
             config.failurePolicy().classifier());
-    this.workers = new GroupWorkers(context, settings, handler);
+    this.workers = new GroupWorkers<>(context, settings, input, handler);
   }
 
   @Override
   public void start(Runnable onStopped) {
     super.start(onStopped);
-    workers.start(workers.newThread("intake", this::runIntake));
+    workers.start(newThreads().toArray(Thread[]::new));
+  }
+
+  /** Returns the threads that run beside the workers. */
+  List<Thread> newThreads() {
+    return List.of(workers.newThread("intake", this::runIntake));
   }
 
   private void runIntake() {
@@ -139,7 +172,7 @@ public final class HandlerSubscription<K, V> extends AbstractGroupMember<K, V>
   @Override
   public void commit(Duration timeout) {
     long timeoutMillis = Checks.millis("timeout", timeout, 0);
-    lock.run(session::checkOpen);
+    lock.run(session::checkMayCommit);
     session.commit(timeoutMillis);
   }
 
@@ -177,7 +210,7 @@ public final class HandlerSubscription<K, V> extends AbstractGroupMember<K, V>
     return lines;
   }
 
-  private List<Workers<PendingRecord, ConsumerRecord<K, V>>.Call> slowCalls() {
+  private List<? extends Workers<PendingRecord, ?>.Call> slowCalls() {
     long now = Ticks.now();
     return workers.calls().stream()
         .filter(call -> now - call.sinceNanos() >= SLOW_HANDLER_NANOS)

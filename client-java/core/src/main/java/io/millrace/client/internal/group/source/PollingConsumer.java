@@ -11,6 +11,7 @@ import io.millrace.client.internal.engine.RecordDecoder;
 import io.millrace.client.internal.group.AssignedPartition;
 import io.millrace.client.internal.group.PendingRecord;
 import io.millrace.client.internal.util.Checks;
+import io.millrace.client.internal.util.Deadline;
 import io.millrace.client.internal.util.StagedClose;
 import io.millrace.client.internal.util.Ticks;
 import java.time.Duration;
@@ -47,12 +48,14 @@ public final class PollingConsumer<K, V> extends AbstractGroupMember<K, V>
   /** What the application got for them. Both lists end with the records that it has not reached. */
   private PolledRecords<ConsumerRecord<K, V>> lastResult = new PolledRecords<>(List.of());
 
+  private final List<PendingRecord> lastPollAtClose = new ArrayList<>();
+
   public PollingConsumer(
       ClientContext context,
       ConsumerConfig config,
       RecordDecoder<K, V> decoder,
       FailurePublisher publisher) {
-    super(context, config, decoder, publisher, 1);
+    super(context, config, decoder, publisher, 0);
   }
 
   @Override
@@ -108,14 +111,14 @@ public final class PollingConsumer<K, V> extends AbstractGroupMember<K, V>
    * Finishes the records of the last poll that the application has reached, and returns the rest.
    */
   private List<ConsumerRecord<K, V>> finishLastPoll() {
-    session.checkOpen();
+    session.checkMayCommit();
     List<ConsumerRecord<K, V>> unreached =
         config.ackMode() == AckMode.AT_LEAST_ONCE && !lastPoll.isEmpty()
             ? lastResult.unreached()
             : List.of();
     List<PendingRecord> reached = lastPoll.subList(0, lastPoll.size() - unreached.size());
     if (config.ackMode() == AckMode.MANUAL) {
-      reached.forEach(PendingRecord::awaitAck);
+      session.awaitAcks(reached);
     } else {
       session.counters().handled += reached.size();
       session.acknowledge(reached);
@@ -308,20 +311,30 @@ public final class PollingConsumer<K, V> extends AbstractGroupMember<K, V>
     lock.run(
         () -> {
           session.beginClose();
-          lastPoll.forEach(session::abandon);
+          if (config.ackMode() == AckMode.MANUAL) {
+            session.awaitAcks(lastPoll); // The listener may still acknowledge them.
+            lastPollAtClose.addAll(lastPoll);
+          } else {
+            lastPoll.forEach(session::abandon);
+          }
+          lastPoll.clear();
         });
   }
 
   @Override
   public void drain(long timeoutMillis) {
-    session.drain(timeoutMillis);
+    Deadline deadline = Deadline.after(timeoutMillis);
+    session.revocations.giveAllNotices(deadline);
+    lock.run(() -> lastPollAtClose.forEach(session::abandon));
+    session.drain(deadline.remainingMillis());
   }
 
   @Override
   public void close(Duration timeout) {
     long timeoutMillis = Checks.millis("timeout", timeout, 0);
     beginClose();
-    session.finishClose(timeoutMillis);
+    drain(timeoutMillis);
+    session.finishClose(0);
     releaseResources();
   }
 }

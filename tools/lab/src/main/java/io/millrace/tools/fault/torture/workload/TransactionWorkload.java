@@ -25,7 +25,8 @@ import org.apache.kafka.clients.consumer.GroupProtocol;
 
 /**
  * Transactions on two topics. Each client library has two writers, and a group of two copiers; see
- * {@link TransactionWorker}. One of each Kafka pair uses version 1 of the protocol.
+ * {@link TransactionWorker}. One of each Kafka pair uses version 1 of the protocol. A further group
+ * has a transactional handler; see {@link HandlerCopiers}.
  */
 public final class TransactionWorkload extends TortureWorkload {
 
@@ -51,6 +52,7 @@ public final class TransactionWorkload extends TortureWorkload {
   }
 
   private final TransactionChecker transactionChecker;
+  private final HandlerCopiers handlers;
   private final Set<String> names = new LinkedHashSet<>();
   private final List<TransactionWorker> writers = new ArrayList<>();
   private final List<TransactionWorker> copiers = new ArrayList<>();
@@ -76,6 +78,7 @@ public final class TransactionWorkload extends TortureWorkload {
       var spec = TopicSpec.builder(topic).partitions(PARTITIONS_PER_TOPIC).replicas(3);
       createTopic(spec.segmentBytes(RecordWorkload.SEGMENT_BYTES));
     }
+    this.handlers = new HandlerCopiers(this);
     PARTITIONS.forEach(partition -> positions.put(partition, 0L));
     add("native", (number, id, group) -> new NativeTransactionClient(context.client(), id, group));
     if (kafkaOrNull != null) {
@@ -117,7 +120,8 @@ public final class TransactionWorkload extends TortureWorkload {
   }
 
   @Override
-  public Duration step() {
+  public Duration step() throws InterruptedException {
+    handlers.step();
     TransactionWorker worker = idle.remove();
     if (copiers.contains(worker)) {
       worker.copy();
@@ -141,6 +145,7 @@ public final class TransactionWorkload extends TortureWorkload {
     Waits.until(TestCluster.RECOVERY_TIMEOUT, () -> hasFailed() || catchUp());
     if (!hasFailed()) {
       transactionChecker.verify(checker);
+      handlers.verify(checker);
       transactionChecker.verifyProgress(names, minimumCommits);
     }
   }
@@ -163,6 +168,7 @@ public final class TransactionWorkload extends TortureWorkload {
     writers.forEach(TransactionWorker::read);
     var scratch = new Checker();
     transactionChecker.verify(scratch);
+    handlers.verify(scratch);
     return scratch.violations().isEmpty();
   }
 

@@ -1,0 +1,384 @@
+package io.millrace.client.internal.group.source;
+
+import static java.util.Objects.requireNonNull;
+
+import io.millrace.client.consumer.FailureKind;
+import io.millrace.client.errors.ProducerFencedException;
+import io.millrace.client.errors.TransactionUnknownException;
+import io.millrace.client.internal.engine.Failure;
+import io.millrace.client.internal.engine.Stall;
+import io.millrace.client.internal.group.GroupErrors;
+import io.millrace.client.internal.group.GroupSession;
+import io.millrace.client.internal.group.PendingRecord;
+import io.millrace.client.internal.group.TransactionAcks;
+import io.millrace.client.internal.group.source.CallResult.Rejection;
+import io.millrace.client.internal.transaction.TransactionalProducerImpl;
+import io.millrace.client.internal.util.Backoff;
+import io.millrace.client.internal.util.Futures;
+import io.millrace.client.internal.util.RateLimitedLog;
+import io.millrace.client.internal.util.SessionLock;
+import io.millrace.client.internal.util.Ticks;
+import io.millrace.client.producer.Transaction;
+import io.millrace.common.ErrorCode;
+import io.millrace.common.MillraceException;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.Comparator;
+import java.util.HashSet;
+import java.util.List;
+import java.util.Optional;
+import java.util.PriorityQueue;
+import java.util.Queue;
+import java.util.Set;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.locks.Condition;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * Commits the results of a transactional handler, in the order in which its calls have ended. A
+ * transaction starts as soon as the previous one has ended, with all results that have gathered.
+ *
+ * <p>The handler does not run again for a transaction that fails. The cause decides:
+ *
+ * <pre>
+ * a partition is lost, or the outcome is unknown   The results are dropped, and their partitions
+ *                                                  claimed again. The group redelivers the rest.
+ * a sent record is invalid                         Its result is tried alone, and then given up.
+ * a topic takes no records                         The results that send to it wait, with the later
+ *                                                  ones of their keys. The others go on.
+ * anything else                                    The transaction is repeated after a backoff.
+ * </pre>
+ *
+ * <p>In the worst case, a topic neither takes records nor rejects them. Each retry then holds back
+ * the other results until its sends time out. Guarded by the session lock, unless stated otherwise.
+ */
+final class Committer {
+
+  private static final Backoff BACKOFF = new Backoff(100, 5_000);
+
+  /** Keeps a transaction well within its timeout, also on a slow link. */
+  private static final long MAX_TRANSACTION_BYTES = 4 << 20;
+
+  private static final Duration ABORT_TIMEOUT = Duration.ofSeconds(2);
+
+  private final GroupSession session;
+  private final SessionLock lock;
+  private final FinalActions finalActions;
+  private final TransactionalProducerImpl<byte[], byte[]> producer;
+  private final Runnable onSpace;
+  private final Condition changed;
+  private final RateLimitedLog log;
+
+  private final Queue<CallResult> ready =
+      new PriorityQueue<>(Comparator.comparingLong(result -> result.sequence));
+
+  /** The results that wait for a topic, or behind such a result. */
+  private final List<CallResult> blocked = new ArrayList<>();
+
+  private final Set<String> blockedTopics = new HashSet<>();
+  private final Set<OrderingKey> blockedKeys = new HashSet<>();
+  private long unblockNanos = Ticks.NEVER;
+  private long nextTransactionNanos;
+  private int failures;
+  private @Nullable Stall stall;
+  private long bytes;
+  private long nextSequence;
+
+  /**
+   * @param onSpace called when {@link #waitingBytes} has fallen
+   */
+  Committer(
+      GroupSession session,
+      FinalActions finalActions,
+      TransactionalProducerImpl<byte[], byte[]> producer,
+      Runnable onSpace) {
+    this.session = session;
+    this.lock = session.lock();
+    this.finalActions = finalActions;
+    this.producer = producer;
+    this.onSpace = onSpace;
+    this.changed = lock.newCondition();
+    this.log = session.newLog();
+  }
+
+  /** Takes over the result of a call that has succeeded. */
+  void add(PendingRecord record) {
+    CallResult result = takeResult(record);
+    if (result == null) {
+      return; // Another call had acknowledged the record, so its handler has not run.
+    }
+    bytes += result.bytes;
+    boolean ackedTwice = false;
+    for (PendingRecord ack : result.acks) {
+      ackedTwice |= !ack.beginCommit();
+    }
+    session.hold(record);
+    if (ackedTwice) {
+      drop(result);
+    } else if (result.sends.isEmpty() && result.acks.isEmpty()) {
+      finish(result, null);
+    } else {
+      result.sequence = nextSequence++;
+      ready.add(result);
+      changed.signal();
+    }
+  }
+
+  /** Forgets the result of a call that has not succeeded. */
+  void discard(PendingRecord record) {
+    CallResult result = takeResult(record);
+    if (result != null) {
+      report(result, aborted("the handler has not succeeded"));
+    }
+  }
+
+  private static @Nullable CallResult takeResult(PendingRecord record) {
+    var result = (CallResult) record.result;
+    record.result = null;
+    return result;
+  }
+
+  /** Returns how much memory the uncommitted results take. */
+  long waitingBytes() {
+    return bytes;
+  }
+
+  Optional<Stall> stall() {
+    return Optional.ofNullable(stall);
+  }
+
+  /** Gives the blocked results a last try, because a partition is being released. */
+  void retryNow() {
+    unblockNanos = Math.min(unblockNanos, 0);
+    changed.signal();
+  }
+
+  /** Commits until the session stops. Called without the lock. */
+  void run() {
+    commit(List.of()); // Takes over the transactional id, and shows a missing permission at once.
+    while (!lock.get(session::isStopped)) {
+      List<CallResult> results = lock.get(this::takeOrWait);
+      if (!results.isEmpty()) {
+        commit(results);
+      }
+    }
+  }
+
+  /**
+   * Aborts a transaction that is still open. Called without the lock, once the session has stopped.
+   */
+  void close() {
+    lock.run(changed::signal);
+    producer.close(ABORT_TIMEOUT);
+  }
+
+  private List<CallResult> takeOrWait() {
+    long now = Ticks.now();
+    if (now >= unblockNanos) {
+      unblockNanos = Ticks.NEVER;
+      ready.addAll(blocked);
+      blocked.clear();
+      blockedTopics.clear();
+      blockedKeys.clear();
+    }
+    List<CallResult> results = now < nextTransactionNanos ? List.of() : take();
+    if (results.isEmpty() && !session.isStopped()) {
+      if (ready.isEmpty()) {
+        clearFailures();
+      }
+      lock.await(changed, ready.isEmpty() ? unblockNanos : nextTransactionNanos);
+    }
+    return results;
+  }
+
+  private List<CallResult> take() {
+    List<CallResult> results = new ArrayList<>();
+    long size = 0;
+    while (!ready.isEmpty()
+        && size < MAX_TRANSACTION_BYTES
+        && (results.isEmpty() || !(results.get(0).runsAlone || ready.element().runsAlone))) {
+      CallResult result = ready.remove();
+      if (result.isStale()) {
+        drop(result);
+      } else if (mustWait(result)) {
+        block(result);
+      } else {
+        results.add(result);
+        size += result.bytes;
+      }
+    }
+    return results;
+  }
+
+  private boolean mustWait(CallResult result) {
+    return !blockedTopics.isEmpty()
+        && (blockedKeys.contains(keyOf(result))
+            || result.sends.stream().anyMatch(send -> blockedTopics.contains(send.topic())));
+  }
+
+  private OrderingKey keyOf(CallResult result) {
+    return OrderingKey.of(session.config().ordering(), result.record.record());
+  }
+
+  private void block(CallResult result) {
+    if (!result.record.partition().isActive()) {
+      drop(result); // The next owner tries again.
+      return;
+    }
+    blocked.add(result);
+    blockedKeys.add(keyOf(result));
+    result.record.partition().lastFailure = requireNonNull(stall).reason();
+    result.record.park();
+  }
+
+  /** Runs one transaction. Called without the lock. */
+  private void commit(List<CallResult> results) {
+    var acks = new TransactionAcks(session);
+    lock.run(() -> results.forEach(result -> result.acks.forEach(acks::addPending)));
+    try {
+      producer.transact(acks, transaction -> results.forEach(each -> send(each, transaction)));
+    } catch (MillraceException | IllegalArgumentException e) {
+      lock.run(() -> failed(results, e));
+      return;
+    }
+    lock.run(
+        () -> {
+          results.forEach(result -> finish(result, null));
+          clearFailures();
+          onSpace.run();
+        });
+  }
+
+  private static void send(CallResult result, Transaction<byte[], byte[]> transaction) {
+    result.rejection = null;
+    for (var record : result.sends) {
+      try {
+        transaction
+            .send(record)
+            .whenComplete(
+                (stored, error) -> {
+                  if (error != null && Futures.codeOf(error) != ErrorCode.TRANSACTION_ABORTED) {
+                    result.rejection = new Rejection(record.topic(), Futures.unwrap(error));
+                  }
+                });
+      } catch (IllegalArgumentException e) {
+        result.rejection = new Rejection(record.topic(), e);
+        throw e;
+      }
+    }
+  }
+
+  private void clearFailures() {
+    if (blockedTopics.isEmpty()) {
+      failures = 0;
+      stall = null;
+    }
+  }
+
+  private void failed(List<CallResult> results, RuntimeException error) {
+    if (session.isStopped()) {
+      return;
+    }
+    if (error instanceof TransactionUnknownException) {
+      log.warn("claiming the partitions of a transaction again: " + error.getMessage(), null);
+      results.forEach(this::drop);
+      return;
+    }
+    List<CallResult> again = new ArrayList<>(results);
+    boolean explained = false;
+    for (CallResult result : results) {
+      Rejection rejection = result.rejection;
+      explained |= rejection != null;
+      if (rejection == null) {
+        continue;
+      }
+      if (!isInvalidRecord(rejection.cause())) {
+        blockTopic(rejection);
+      } else if (results.size() > 1) {
+        result.runsAlone = true; // A leader rejects a whole batch for one of its records.
+      } else {
+        again.clear();
+        giveUp(result, rejection.cause());
+      }
+    }
+    ready.addAll(again);
+    if (error instanceof ProducerFencedException
+        || (!explained
+            && error.getCause() instanceof MillraceException e
+            && GroupErrors.isFatal(e))) {
+      session.fail(error);
+    } else if (!explained && results.stream().noneMatch(CallResult::isStale)) {
+      nextTransactionNanos = noteFailure("cannot commit the handler's results", error);
+    }
+  }
+
+  private static boolean isInvalidRecord(Throwable cause) {
+    return switch (Futures.codeOf(cause)) {
+      case RECORD_TOO_LARGE, INVALID_BATCH, UNKNOWN_PARTITION -> true;
+      default -> cause instanceof IllegalArgumentException;
+    };
+  }
+
+  private void blockTopic(Rejection rejection) {
+    if (blockedTopics.add(rejection.topic())) {
+      String what = "cannot send to topic '" + rejection.topic() + "'";
+      unblockNanos = Math.min(unblockNanos, noteFailure(what, rejection.cause()));
+    }
+  }
+
+  /** Returns when to try again. */
+  private long noteFailure(String what, Throwable cause) {
+    long now = Ticks.now();
+    stall = new Stall(stall == null ? now : stall.sinceNanos(), what + ": " + cause.getMessage());
+    log.warn(stall.reason() + "; retrying", null);
+    return now + BACKOFF.nanos(failures++);
+  }
+
+  private void giveUp(CallResult result, Throwable cause) {
+    result.acks.forEach(PendingRecord::cancelCommit);
+    PendingRecord record = result.record;
+    if (record.beginCommit()) {
+      record.failures++;
+      session.counters().failed++;
+      finalActions.apply(record, new Failure(cause, FailureKind.PERMANENT), onSpace);
+    } else {
+      log.warn("dropping what the handler has sent for the acknowledged " + record, cause);
+    }
+    result.acks.forEach(session::hold);
+    bytes -= result.bytes;
+    report(result, cause);
+    onSpace.run();
+  }
+
+  /** Has the group deliver the records of a result again, unless they are committed. */
+  private void drop(CallResult result) {
+    MillraceException reason = aborted("a result of the handler is no longer valid");
+    session.reclaimIfClaimed(result.record.partition(), reason);
+    result.acks.forEach(ack -> session.reclaimIfClaimed(ack.partition(), reason));
+    finish(result, reason);
+    onSpace.run();
+  }
+
+  private void finish(CallResult result, @Nullable Throwable failure) {
+    for (PendingRecord ack : result.acks) {
+      if (!ack.isSettled()) {
+        session.abandon(ack); // Its partition is lost, but it still has its credit.
+      }
+    }
+    bytes -= result.bytes;
+    report(result, failure);
+  }
+
+  private void report(CallResult result, @Nullable Throwable failure) {
+    CompletableFuture<?> outcome = result.outcome;
+    if (outcome != null && failure == null) {
+      lock.defer(() -> outcome.complete(null));
+    } else if (outcome != null) {
+      lock.defer(() -> outcome.completeExceptionally(failure));
+    }
+  }
+
+  private static MillraceException aborted(String reason) {
+    return new MillraceException(ErrorCode.TRANSACTION_ABORTED, reason);
+  }
+}
