@@ -69,7 +69,7 @@ public final class IdempotentHandler {
 
   /**
    * Returns a handler that applies each new record in a transaction of its own. The default
-   * classifier pauses the consumer while the database is unreachable, so an outage creates no dead
+   * classifier uses no attempt while the database is unreachable, so an outage creates no dead
    * letters. For a queue, call it with {@code job.record()}.
    */
   public <K, V> RecordHandler<K, V> handler(DataSource dataSource, Effect<K, V> effect) {

@@ -1,5 +1,6 @@
 package io.millrace.spring;
 
+import io.millrace.client.consumer.HandlerTransaction;
 import static io.millrace.client.consumer.ConsumerConfig.deadLetterTopic;
 import static java.nio.charset.StandardCharsets.UTF_8;
 import static org.assertj.core.api.Assertions.assertThat;
@@ -139,6 +140,38 @@ class StarterIT {
       await().until(() -> timers.timers().size() == 2);
       assertThat(meters.get("millrace.client.send.duration").timer().count()).isEqualTo(1);
       assertThat(health(context).getStatus()).isEqualTo(Status.UP);
+    }
+  }
+
+  static class Doubler {
+    final BlockingQueue<Order> doubled = new LinkedBlockingQueue<>();
+
+    @Bean
+    TopicSpec output(@Value("${topic}") String topic) {
+      return TopicSpec.of(topic + "-out", 1, 1);
+    }
+
+    @GroupListener(group = "${topic}-group", topics = "${topic}")
+    void twice(ConsumerRecord<String, Order> record, HandlerTransaction<String, Order> tx) {
+      var order = new Order("attempt " + record.attempt(), 2 * record.value().count());
+      tx.send(ProducerRecord.of(record.topic() + "-out", record.key(), order));
+      if (record.attempt() == 1) {
+        throw new IllegalStateException("after the send");
+      }
+    }
+
+    @GroupListener(group = "${topic}-reader", topics = "${topic}-out")
+    void read(Order order) {
+      doubled.add(order);
+    }
+  }
+
+  @Test
+  void listenerWithATransactionSendsOnlyWhenItSucceeds() throws Exception {
+    try (var context = start(Declared.class, Doubler.class)) {
+      send(context, new Order("salt", 2));
+
+      assertThat(context.getBean(Doubler.class).doubled.take()).isEqualTo(new Order("attempt 2", 4));
     }
   }
 

@@ -18,8 +18,8 @@ public enum FailureKind {
    */
   POSTPONED,
   /**
-   * Something that every record needs is down; see {@link UnavailableException}. {@link
-   * AckMode#AT_MOST_ONCE} pauses too, but gives up the record of each call that fails.
+   * Something that the record needs is down; see {@link UnavailableException}. Like {@link
+   * #UNKNOWN}, but the record uses no attempt. {@link AckMode#AT_MOST_ONCE} still gives it up.
    */
   UNAVAILABLE,
   /**

@@ -6,15 +6,13 @@ import java.util.Optional;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Thrown by a handler or a serde if something that every record needs is down or overloaded, such
- * as a database or an API with a rate limit. The whole consumer pauses with a backoff, and then
- * makes one call to see whether it can continue. The records use no attempt, however long that
- * takes, and a batch is not split.
+ * Thrown by a handler or a serde if something that the record needs is down or overloaded, such as
+ * a database or an API with a rate limit. The record is retried with a backoff and uses no attempt,
+ * however long that takes. Records of other keys go on, unless the exception has a {@link
+ * #retryAfter}.
  *
- * <p>If only some records are affected, such as those of one customer, throw {@link
- * PostponedException} instead. That does not pause the others, and has no time limit. A record that
- * keeps throwing this exception while others succeed, and no further ones are affected, ends as an
- * ordinary failure.
+ * <p>Such retries may fail ten times a second. After 1,000 of these failures in a row, first
+ * attempts share that limit until a call ends otherwise.
  */
 public class UnavailableException extends RuntimeException {
 
@@ -43,7 +41,7 @@ public class UnavailableException extends RuntimeException {
   }
 
   /**
-   * Returns the least time for which the consumer pauses, as in HTTP's {@code Retry-After}. A
+   * Returns the least time for which the whole consumer pauses, as in HTTP's {@code Retry-After}. A
    * negative time counts as zero, and the pause is at most one hour.
    */
   public Optional<Duration> retryAfter() {
