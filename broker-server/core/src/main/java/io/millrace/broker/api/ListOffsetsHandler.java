@@ -55,6 +55,7 @@ public record ListOffsetsHandler(PartitionLookup partitions, Executor readers)
         switch (query.getKind()) {
           case OFFSET_EARLIEST -> CompletableFuture.completedFuture(partition.offsets().earliest());
           case OFFSET_LATEST -> partition.offsets().lastStable();
+          case OFFSET_HIGH_WATERMARK -> partition.offsets().latest();
           case OFFSET_TIMESTAMP -> partition.offsets().atTimestamp(query.getTimestamp(), false);
           case UNRECOGNIZED ->
               throw RequestLimits.malformed("unknown offset kind " + query.getKindValue());
@@ -63,6 +64,10 @@ public record ListOffsetsHandler(PartitionLookup partitions, Executor readers)
         found -> {
           if (found.status() instanceof Failure error) {
             result.setError(error.toInfo());
+          } else if (query.getKind() == OffsetKind.OFFSET_HIGH_WATERMARK) {
+            for (var barrier : partition.barrierGates().barriers().list()) {
+              result.putBarriers(barrier.getPartitionCount(), barrier.getOffset());
+            }
           }
           return result
               .setOffset(found.offset())
