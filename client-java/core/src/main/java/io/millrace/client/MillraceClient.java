@@ -33,6 +33,7 @@ import io.millrace.client.internal.util.Checks;
 import io.millrace.client.internal.util.Deadline;
 import io.millrace.client.internal.util.FatalErrorHandler;
 import io.millrace.client.internal.util.StagedClose;
+import io.millrace.client.internal.view.TableViewImpl;
 import io.millrace.client.producer.Producer;
 import io.millrace.client.producer.ProducerConfig;
 import io.millrace.client.producer.TransactionalProducer;
@@ -44,6 +45,8 @@ import io.millrace.client.queue.QueueRecord;
 import io.millrace.client.queue.QueueSubscription;
 import io.millrace.client.serialization.Serde;
 import io.millrace.client.serialization.Serdes;
+import io.millrace.client.view.TableView;
+import io.millrace.client.view.TableViewConfig;
 import io.millrace.common.ErrorCode;
 import io.millrace.common.MillraceException;
 import java.time.Duration;
@@ -57,6 +60,7 @@ import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicInteger;
+import org.jspecify.annotations.Nullable;
 
 /**
  * The entry point of the client API. It creates producers, consumers, readers and the admin, which
@@ -89,6 +93,7 @@ public final class MillraceClient implements AutoCloseable {
   private final Set<TransactionalProducerImpl<?, ?>> transactionalProducers =
       ConcurrentHashMap.newKeySet();
   private final Set<Reader<?, ?>> readers = ConcurrentHashMap.newKeySet();
+  private final Set<TableView<?, ?>> views = ConcurrentHashMap.newKeySet();
   private final Set<StagedClose> consumers = ConcurrentHashMap.newKeySet();
   private final AtomicInteger producerNumber = new AtomicInteger();
   private final AtomicBoolean closeBegun = new AtomicBoolean();
@@ -256,6 +261,25 @@ public final class MillraceClient implements AutoCloseable {
     readers.add(reader);
     checkStillOpen(reader::close);
     return reader;
+  }
+
+  /** Creates a table view with default settings. It loads the topic in the background. */
+  public <K, V> TableView<K, V> tableView(String topic, Serde<K> keySerde, Serde<V> valueSerde) {
+    return tableView(TableViewConfig.of(topic), keySerde, valueSerde, null);
+  }
+
+  /** Creates a table view that reports its changes to the listener, unless that is null. */
+  public <K, V> TableView<K, V> tableView(
+      TableViewConfig config,
+      Serde<K> keySerde,
+      Serde<V> valueSerde,
+      TableView.@Nullable Listener<K, V> listener) {
+    checkOpen();
+    var view = new TableViewImpl<>(context, config, keySerde, valueSerde, listener);
+    views.add(view);
+    view.start(() -> views.remove(view));
+    checkStillOpen(view::close);
+    return view;
   }
 
   /** Joins a consumer group and returns a consumer of byte arrays to poll. */
@@ -529,6 +553,7 @@ public final class MillraceClient implements AutoCloseable {
       producers.forEach(producer -> producer.close(Duration.ofMillis(deadline.remainingMillis())));
       transactionalProducers.forEach(p -> p.close(Duration.ofMillis(deadline.remainingMillis())));
       readers.forEach(Reader::close);
+      views.forEach(TableView::close);
     } finally {
       context.close();
       closeDone.countDown();

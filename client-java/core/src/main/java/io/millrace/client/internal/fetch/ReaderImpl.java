@@ -151,6 +151,14 @@ public final class ReaderImpl<K, V> implements Reader<K, V> {
         handle.status().failure(), new MillraceException(ErrorCode.NOT_READY, message));
   }
 
+  /**
+   * Returns the positions in the order of the assignment, without waiting. A new partition has the
+   * position 0 until its start has been looked up.
+   */
+  public long[] positions() {
+    return handles.values().stream().mapToLong(handle -> handle.status().position()).toArray();
+  }
+
   @Override
   public Map<TopicPartition, Long> endOffsets() {
     checkOpen();
@@ -273,7 +281,8 @@ public final class ReaderImpl<K, V> implements Reader<K, V> {
     return context.config().requestTimeoutMillis();
   }
 
-  private void checkOpen() {
+  /** Throws if the reader or its client is closed. */
+  public void checkOpen() {
     if (fetcher.isClosed() || context.errors().hasFailed()) {
       throw context.closedError("reader");
     }

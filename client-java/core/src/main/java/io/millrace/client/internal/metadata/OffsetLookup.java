@@ -62,6 +62,22 @@ public final class OffsetLookup {
     return offsets;
   }
 
+  /** Returns each partition's high watermark, with its topic id and its barriers. */
+  public CompletableFuture<Map<TopicPartition, ListOffsetsResult>> highWatermarks(
+      Collection<TopicPartition> partitions, Deadline deadline) {
+    return Futures.all(
+        requests.toLeaders(
+            FORMAT,
+            partitions,
+            deadline,
+            (partition, id) ->
+                ListOffsetsPartition.newBuilder()
+                    .setTopicId(id)
+                    .setPartition(partition.partition())
+                    .setKind(OffsetKind.OFFSET_HIGH_WATERMARK)
+                    .build()));
+  }
+
   private OffsetAndTime offset(ListOffsetsResult result) {
     return new OffsetAndTime(result.getOffset(), result.getTimestamp(), result.getTerm());
   }

@@ -106,6 +106,11 @@ public final class TopicView {
     return settings.getCleanupPolicy() != CleanupPolicy.CLEANUP_DELETE;
   }
 
+  /** Returns the least time for which a tombstone escapes compaction. */
+  public long tombstoneRetentionMillis() {
+    return requiresKeys() ? settings.getTombstoneRetentionMillis() : Long.MAX_VALUE;
+  }
+
   public int partitions() {
     return leaders.length;
   }
