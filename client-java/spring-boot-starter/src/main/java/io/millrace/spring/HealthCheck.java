@@ -25,8 +25,8 @@ record HealthCheck(String status, Map<String, Object> details) {
   /** The client asks the brokers in turn, and two of five may be cut off from a working cluster. */
   private static final int BROKERS_TO_ASK = 3;
 
-  /** Is DOWN if the cluster, a declaration or a listener that should be running cannot work. */
-  static HealthCheck of(MillraceClient client, Listeners listeners) {
+  /** Is DOWN if the cluster, a declaration, a view or a listener that should run cannot work. */
+  static HealthCheck of(MillraceClient client, Listeners listeners, TableViews views) {
     List<String> problems = new ArrayList<>();
     try {
       problems.addAll(askBrokers(client.admin(), listeners.declaredTopics()));
@@ -40,6 +40,7 @@ record HealthCheck(String status, Map<String, Object> details) {
     }
     problems.addAll(listeners.declarationProblems());
     listeners.all().forEach(listener -> listener.problem().ifPresent(problems::add));
+    problems.addAll(views.problems());
     List<String> states =
         listeners.all().stream().map(each -> each.id() + ": " + each.state()).toList();
     return new HealthCheck(

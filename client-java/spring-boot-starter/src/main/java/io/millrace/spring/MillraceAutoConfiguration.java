@@ -10,8 +10,10 @@ import io.millrace.client.metrics.Instrumentation;
 import io.millrace.client.producer.Producer;
 import io.millrace.client.producer.ProducerConfig;
 import io.millrace.client.serialization.Serde;
+import io.millrace.client.view.TableView;
 import java.util.Properties;
 import org.springframework.beans.factory.ObjectProvider;
+import org.springframework.beans.factory.config.DependencyDescriptor;
 import org.springframework.boot.actuate.health.Health;
 import org.springframework.boot.actuate.health.HealthIndicator;
 import org.springframework.boot.autoconfigure.AutoConfiguration;
@@ -24,12 +26,14 @@ import org.springframework.boot.context.properties.bind.Binder;
 import org.springframework.context.ConfigurableApplicationContext;
 import org.springframework.context.annotation.Bean;
 import org.springframework.context.annotation.Configuration;
+import org.springframework.context.annotation.Scope;
 import org.springframework.core.env.Environment;
 
 /**
- * Provides a {@link MillraceClient}, a {@link Producer} for any key and value types, and the
- * listeners. Health, metrics and tracing are added if their libraries are present. The application
- * can replace the client, the producer, the metrics and the tracing with beans of the same type.
+ * Provides a {@link MillraceClient}, a {@link Producer} for any key and value types, the listeners
+ * and the {@linkplain ViewOf table views}. Health, metrics and tracing are added if their libraries
+ * are present. The application can replace the client, the producer, the metrics and the tracing
+ * with beans of the same type.
  */
 @AutoConfiguration
 @EnableConfigurationProperties(MillraceProperties.class)
@@ -63,6 +67,23 @@ public class MillraceAutoConfiguration {
       producer = each.producer(producer);
     }
     return producer;
+  }
+
+  @Bean
+  SerdeResolver millraceSerdes(ConfigurableApplicationContext context) {
+    return new SerdeResolver(context);
+  }
+
+  @Bean
+  TableViews millraceTableViews(ConfigurableApplicationContext context, MillraceClient client) {
+    return new TableViews(context, client);
+  }
+
+  /** Spring calls this for each injection point, because the scope is prototype. */
+  @Bean(TableViews.BEAN)
+  @Scope("prototype")
+  TableView<?, ?> millraceTableView(TableViews views, DependencyDescriptor injectionPoint) {
+    return views.viewFor(injectionPoint);
   }
 
   /** A post-processor is created before the bean of the properties can be. */
@@ -120,9 +141,10 @@ public class MillraceAutoConfiguration {
   @ConditionalOnProperty(name = HEALTH_ENABLED, matchIfMissing = true)
   static class Boot3Health {
     @Bean
-    HealthIndicator millraceHealthIndicator(MillraceClient client, Listeners listeners) {
+    HealthIndicator millraceHealthIndicator(
+        MillraceClient client, Listeners listeners, TableViews views) {
       return () -> {
-        HealthCheck check = HealthCheck.of(client, listeners);
+        HealthCheck check = HealthCheck.of(client, listeners, views);
         return Health.status(check.status()).withDetails(check.details()).build();
       };
     }
@@ -134,9 +156,9 @@ public class MillraceAutoConfiguration {
   static class Boot4Health {
     @Bean
     org.springframework.boot.health.contributor.HealthIndicator millraceHealthIndicator(
-        MillraceClient client, Listeners listeners) {
+        MillraceClient client, Listeners listeners, TableViews views) {
       return () -> {
-        HealthCheck check = HealthCheck.of(client, listeners);
+        HealthCheck check = HealthCheck.of(client, listeners, views);
         return org.springframework.boot.health.contributor.Health.status(check.status())
             .withDetails(check.details())
             .build();

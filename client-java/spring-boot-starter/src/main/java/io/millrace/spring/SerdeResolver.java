@@ -17,8 +17,15 @@ import org.springframework.core.ParameterizedTypeReference;
 import org.springframework.core.ResolvableType;
 import org.springframework.util.ClassUtils;
 
-/** Chooses the serde for a type: a built-in one, the application's bean, or JSON. Thread-safe. */
-final class SerdeResolver {
+/**
+ * Chooses the serde for a type: a built-in one, the application's bean, or JSON. Inject this bean
+ * to read records exactly as a listener does. Thread-safe.
+ *
+ * <pre>{@code
+ * client.reader(serdes.forType(String.class), serdes.forType(Order.class));
+ * }</pre>
+ */
+public final class SerdeResolver {
 
   private static final String JACKSON_3 = "tools.jackson.databind.json.JsonMapper";
 
@@ -34,6 +41,22 @@ final class SerdeResolver {
 
   SerdeResolver(ApplicationContext context) {
     this.context = context;
+  }
+
+  /**
+   * Returns the serde that a listener gets for this type. Keep it, because creating one is slow.
+   *
+   * @throws IllegalArgumentException if several {@code Serde} beans fit equally well
+   */
+  @SuppressWarnings("unchecked") // The serde was chosen for this type.
+  public <T> Serde<T> forType(Class<T> type) {
+    return (Serde<T>) reader(ResolvableType.forClass(type));
+  }
+
+  /** Like {@link #forType(Class)}, for a generic type such as {@code List<Order>}. */
+  @SuppressWarnings("unchecked")
+  public <T> Serde<T> forType(ParameterizedTypeReference<T> type) {
+    return (Serde<T>) reader(ResolvableType.forType(type));
   }
 
   /** Returns a serde for producers, which writes each object according to its class. */

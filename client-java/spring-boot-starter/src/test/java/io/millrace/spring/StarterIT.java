@@ -27,11 +27,13 @@ import io.millrace.client.producer.ProducerRecord;
 import io.millrace.client.queue.QueueRecord;
 import io.millrace.client.serialization.Serde;
 import io.millrace.client.serialization.Serdes;
+import io.millrace.client.view.TableView;
 import io.millrace.embedded.EmbeddedCluster;
 import io.millrace.embedded.EmbeddedMillrace;
 import java.lang.annotation.Retention;
 import java.lang.annotation.RetentionPolicy;
 import java.nio.file.Path;
+import java.time.Duration;
 import java.util.List;
 import java.util.Properties;
 import java.util.UUID;
@@ -61,6 +63,7 @@ import org.springframework.context.ConfigurableApplicationContext;
 import org.springframework.context.annotation.Bean;
 import org.springframework.context.annotation.Scope;
 import org.springframework.context.annotation.ScopedProxyMode;
+import org.springframework.core.ParameterizedTypeReference;
 import org.springframework.scheduling.annotation.Async;
 import tools.jackson.databind.json.JsonMapper;
 
@@ -344,6 +347,92 @@ class StarterIT {
       send(context, "{\"item\":\"salt\"}");
       assertThat(context.getBean(Shop.class).billed.take()).isEqualTo("anna 0 own");
     }
+  }
+
+  @Test
+  void applicationsReaderGetsTheSerdeOfListeners() {
+    try (var context = start(Declared.class, Jackson3.class)) {
+      send(context, "{\"item\":\"salt\",\"count\":null}");
+      var serdes = context.getBean(SerdeResolver.class);
+      var reader =
+          context
+              .getBean(MillraceClient.class)
+              .reader(serdes.forType(String.class), serdes.forType(Order.class));
+      reader.assignAll(topic);
+
+      assertThat(reader.poll(Duration.ofHours(1)).get(0).value()).isEqualTo(new Order("salt", 0));
+      var lists = serdes.forType(new ParameterizedTypeReference<List<Order>>() {});
+      assertThat(lists.deserialize("[{}]".getBytes(UTF_8))).containsExactly(new Order(null, 0));
+    }
+  }
+
+  static class Views {
+    final TableView<String, Order> orders;
+
+    @ViewOf("${topic}")
+    TableView<String, Order> same;
+
+    @ViewOf("${topic}")
+    TableView<String, String> texts;
+
+    Views(@ViewOf("${topic}") TableView<String, Order> orders) {
+      this.orders = orders;
+    }
+  }
+
+  /** Its bean has the type of an injected view, but must not take its place. */
+  static class OwnView {
+    @Bean
+    TableView<String, Order> own(
+        MillraceClient client, SerdeResolver serdes, @Value("${topic}") String topic) {
+      return client.tableView(topic + "-own", Serdes.string(), serdes.forType(Order.class));
+    }
+  }
+
+  @Test
+  void injectsTypedViewsOfADeclaredTopicAndReportsOwnViewsToo() {
+    Views views;
+    try (var context = start(Declared.class, Views.class, OwnView.class, Jackson3.class)) {
+      views = context.getBean(Views.class);
+      send(context, "{\"item\":\"salt\"}");
+      views.orders.awaitCaughtUp(Duration.ofHours(1));
+      views.texts.awaitCaughtUp(Duration.ofHours(1));
+
+      assertThat(views.orders.get("anna")).isEqualTo(new Order("salt", 0));
+      assertThat(views.texts.get("anna")).isEqualTo("{\"item\":\"salt\"}");
+      assertThat(views.same).isSameAs(views.orders);
+      awaitHealth(context, Status.DOWN, topic + "-own' waits for its topic");
+      context
+          .getBean(MillraceClient.class)
+          .admin()
+          .createTopic(TopicSpec.of(topic + "-own", 1, 1))
+          .join();
+      awaitHealth(context, Status.UP, "problems=[]");
+    }
+    assertThat(views.orders.problem().orElseThrow()).contains("closed");
+  }
+
+  static class SmallView {
+    @ViewOf(value = "${topic}", maxBytes = "100B")
+    TableView<String, String> view;
+  }
+
+  @Test
+  void viewAtItsLimitIsDown() {
+    try (var context = start(Declared.class, SmallView.class)) {
+      send(context, "salt");
+      awaitHealth(context, Status.DOWN, "the limit is 100");
+    }
+  }
+
+  static class UnnamedView {
+    @Autowired TableView<String, String> view;
+  }
+
+  @Test
+  void viewWithoutATopicFailsTheStartup() {
+    assertThatThrownBy(() -> start(Declared.class, UnnamedView.class))
+        .hasStackTraceContaining("add @ViewOf");
   }
 
   static class Proxied {
