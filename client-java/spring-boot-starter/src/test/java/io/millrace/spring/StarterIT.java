@@ -1,6 +1,5 @@
 package io.millrace.spring;
 
-import io.millrace.client.consumer.HandlerTransaction;
 import static io.millrace.client.consumer.ConsumerConfig.deadLetterTopic;
 import static java.nio.charset.StandardCharsets.UTF_8;
 import static org.assertj.core.api.Assertions.assertThat;
@@ -18,6 +17,7 @@ import io.millrace.client.admin.QueueSpec;
 import io.millrace.client.admin.TopicSpec;
 import io.millrace.client.consumer.ConsumerRecord;
 import io.millrace.client.consumer.FailureKind;
+import io.millrace.client.consumer.HandlerTransaction;
 import io.millrace.client.errors.DeclarationConflictException;
 import io.millrace.client.errors.PartialBatchException;
 import io.millrace.client.errors.PermanentFailureException;
@@ -174,7 +174,8 @@ class StarterIT {
     try (var context = start(Declared.class, Doubler.class)) {
       send(context, new Order("salt", 2));
 
-      assertThat(context.getBean(Doubler.class).doubled.take()).isEqualTo(new Order("attempt 2", 4));
+      assertThat(context.getBean(Doubler.class).doubled.take())
+          .isEqualTo(new Order("attempt 2", 4));
     }
   }
 

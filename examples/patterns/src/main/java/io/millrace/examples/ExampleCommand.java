@@ -11,6 +11,7 @@ import io.millrace.examples.lessons.EventTime;
 import io.millrace.examples.lessons.ExactlyOnce;
 import io.millrace.examples.lessons.FanOut;
 import io.millrace.examples.lessons.LoadLevelling;
+import io.millrace.examples.lessons.OrderJoin;
 import io.millrace.examples.lessons.PoisonMessage;
 import io.millrace.examples.lessons.PowerLoss;
 import io.millrace.examples.lessons.PrefetchSize;
@@ -51,6 +52,7 @@ import picocli.CommandLine.UnmatchedArgumentException;
       SplitBrain.class,
       PowerLoss.class,
       ExactlyOnce.class,
+      OrderJoin.class,
       RequestReply.class,
       EventTime.class,
 

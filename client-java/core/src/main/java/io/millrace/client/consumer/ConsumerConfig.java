@@ -297,7 +297,10 @@ public record ConsumerConfig(
       return this;
     }
 
-    /** Sets the limits on buffered and unacknowledged records. Default: 1,000 records, or 10,000 for a {@link TransactionalHandler}. */
+    /**
+     * Sets the limits on buffered and unacknowledged records. Default: 1,000 records, or 10,000 for
+     * a {@link TransactionalHandler}.
+     */
     public Builder prefetch(Prefetch prefetch) {
       this.prefetch = prefetch;
       return this;

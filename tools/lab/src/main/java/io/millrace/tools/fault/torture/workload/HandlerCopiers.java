@@ -11,7 +11,7 @@ import io.millrace.client.consumer.Subscription;
 import io.millrace.client.producer.ProducerRecord;
 import io.millrace.client.serialization.Serdes;
 import io.millrace.common.TopicPartition;
-import io.millrace.tools.fault.Checker;
+import io.millrace.tools.fault.torture.checker.Checker;
 import io.millrace.tools.fault.Violation;
 import java.nio.charset.StandardCharsets;
 import java.time.Duration;
