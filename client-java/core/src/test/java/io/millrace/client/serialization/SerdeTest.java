@@ -11,8 +11,8 @@ import io.millrace.client.consumer.FailureKind;
 import io.millrace.client.errors.DeserializationException;
 import io.millrace.client.errors.UnavailableException;
 import io.millrace.protocol.message.OffsetRange;
+import java.io.IOException;
 import java.io.UncheckedIOException;
-import java.net.ConnectException;
 import java.nio.ByteBuffer;
 import java.time.Duration;
 import java.time.Instant;
@@ -153,8 +153,8 @@ class SerdeTest {
   }
 
   static class Encrypted {
-    public void setSecret(String secret) throws ConnectException {
-      throw new ConnectException("the key service is down");
+    public void setSecret(String secret) throws IOException {
+      throw new IOException("the key service has failed");
     }
   }
 
