@@ -102,6 +102,25 @@ class ConsumerCreditTest extends ConsumerFixture {
   }
 
   @Test
+  void pollWakesUpWhenAPausedPartitionMustGiveUpItsDecodedBatch() {
+    var gzip =
+        ProducerConfig.builder().compression(Compression.GZIP).linger(Duration.ofSeconds(60));
+    try (var producer = client.producer(gzip.batchBytes(1 << 20).build())) {
+      for (int i = 0; i < 200; i++) {
+        producer.send(to("t", i % 2, "x".repeat(1_000)));
+      }
+    }
+    var consumer = client.consumer(config("t").prefetch(Prefetch.of(8).withBytes(50_000)).build());
+    var first = poll(consumer);
+    assertThat(first).allMatch(record -> record.partition() == first.get(0).partition());
+    consumer.pause(List.of(first.get(0).topicPartition()));
+
+    assertThat(consumer.poll(Duration.ofDays(1)))
+        .isNotEmpty()
+        .allMatch(record -> record.partition() != first.get(0).partition());
+  }
+
+  @Test
   void stuckPartitionDoesNotStarveLaterRecordsOfAnother() {
     CountDownLatch stuck = new CountDownLatch(1);
     produceBatches("t", 0, 0, 5_000, 500);

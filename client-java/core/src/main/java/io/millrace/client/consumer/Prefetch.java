@@ -17,14 +17,18 @@ import org.jspecify.annotations.Nullable;
  * amount, within {@code bytes}. Those records are only buffered, not delivered. Setting {@code
  * records} below the default turns this off.
  *
+ * <p>If one decoded batch of each partition does not fit into {@code bytes}, the partitions take
+ * turns of up to a second. A batch that is not finished in its turn is decompressed again later.
+ *
  * @param records the maximum number of delivered but unacknowledged records over all partitions,
  *     including those queued for a worker, but not those that wait for or behind a retry. Keep it
  *     well above the number of workers. Default: 1,000.
  * @param bytes the maximum compressed size of fetched but undelivered batches. Each request in
- *     flight may exceed it by one batch. The delivered records, including those that wait for or
- *     behind a retry, may take as much again, plus one batch per partition. A record that only
- *     waits for its manual ack does not count, because the client no longer holds its contents.
- *     Default: 32 MiB.
+ *     flight may exceed it by one batch. The records that are decoded but not yet delivered may
+ *     take as much again, plus one batch, whatever the number of partitions. So may the delivered
+ *     records, including those that wait for or behind a retry, plus one batch per partition. A
+ *     record that only waits for its manual ack does not count, because the client no longer holds
+ *     its contents. Default: 32 MiB.
  * @param maxPollRecords the maximum number of records per poll, at most {@code records}. Default:
  *     500.
  */

@@ -1,5 +1,7 @@
 package io.millrace.client.internal.fetch;
 
+import static java.util.Objects.requireNonNull;
+
 import com.google.protobuf.ByteString;
 import io.millrace.client.admin.OffsetSpec;
 import io.millrace.client.internal.metadata.ClusterView;
@@ -9,7 +11,6 @@ import io.millrace.client.internal.util.Ticks;
 import io.millrace.common.MillraceException;
 import io.millrace.common.TopicPartition;
 import io.millrace.protocol.batch.BatchHeader;
-import io.millrace.protocol.batch.RecordView;
 import java.nio.ByteBuffer;
 import java.util.ArrayDeque;
 import java.util.concurrent.TimeUnit;
@@ -37,8 +38,8 @@ final class Cursor {
     /** The offset after this batch and any aborted records that follow it. */
     long nextOffset;
 
-    /** The undelivered records, or null before decoding. Used only by the collecting thread. */
-    @Nullable ArrayDeque<RecordView> records;
+    /** The next records, or null if they must be decoded. Used only by the collecting thread. */
+    @Nullable DecodedBatch decoded;
 
     /** The number of undelivered records. Before decoding, it is an upper bound. */
     private long remaining;
@@ -95,6 +96,9 @@ final class Cursor {
   long lastFetchTurn;
 
   long lastDeliveryTurn;
+
+  /** The turn at which the first batch found no room to be decoded, or 0. */
+  long waitingTurn;
 
   boolean paused;
 
@@ -236,7 +240,7 @@ final class Cursor {
 
   /** Returns how much credit the partition could use now. */
   long demand() {
-    if (!isActive()) {
+    if (!isActive() || isWaitingForRoom()) {
       return unacknowledged;
     }
     boolean reachable = lastError.isEmpty() && suspectedLeader == 0;
@@ -248,7 +252,38 @@ final class Cursor {
   }
 
   boolean canDeliver() {
-    return isActive() && !batches.isEmpty();
+    return isActive() && !batches.isEmpty() && waitingTurn == 0;
+  }
+
+  /** Returns true if the first batch waits for room in the {@link DecodeBudget}. */
+  boolean isWaitingForRoom() {
+    return waitingTurn != 0 && isActive() && !batches.isEmpty();
+  }
+
+  /** Returns the decoded records of the first batch, or null. No other batch has any. */
+  @Nullable DecodedBatch decoded() {
+    return batches.isEmpty() ? null : batches.getFirst().decoded;
+  }
+
+  long decodedBytes() {
+    DecodedBatch decoded = decoded();
+    return decoded == null ? 0 : decoded.bytes();
+  }
+
+  /** Moves the position to the first undelivered record of the first batch, or past the batch. */
+  void advance() {
+    Batch batch = batches.getFirst();
+    DecodedBatch decoded = requireNonNull(batch.decoded);
+    setRemaining(batch, decoded.undelivered());
+    if (decoded.undelivered() == 0) {
+      position = batch.nextOffset;
+      bufferedBytes -= batches.removeFirst().bytes.remaining();
+    } else {
+      position = decoded.nextOffset();
+      if (decoded.isEmpty()) {
+        batch.decoded = null;
+      }
+    }
   }
 
   boolean hasPosition() {

@@ -15,7 +15,7 @@ import io.millrace.common.TopicPartition;
 import io.millrace.protocol.batch.RecordView;
 import java.util.List;
 import java.util.concurrent.TimeUnit;
-import java.util.function.BooleanSupplier;
+import java.util.function.LongSupplier;
 import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 
@@ -96,8 +96,12 @@ public final class Fetcher {
 
   /** Returns the approximate heap usage of a record's key, value and headers. */
   public static long sizeOf(ConsumerRecord<byte[], byte[]> record) {
-    long size = length(record.key()) + length(record.value());
-    for (Header header : record.storedHeaders()) {
+    return sizeOf(record.key(), record.value(), record.storedHeaders());
+  }
+
+  static long sizeOf(byte @Nullable [] key, byte @Nullable [] value, List<Header> headers) {
+    long size = length(key) + length(value);
+    for (Header header : headers) {
       size += HEADER_BYTES + header.key().length() + length(header.value());
     }
     return size;
@@ -163,7 +167,7 @@ public final class Fetcher {
     List<Delivery> records =
         state.withLock(
             () -> {
-              List<Delivery> collected = collector.collect(maxRecords);
+              List<Delivery> collected = collector.collect(maxRecords, Ticks.now());
               state.readAhead.delivered(collected.size(), Ticks.now());
               checkCredit();
               return collected;
@@ -182,9 +186,14 @@ public final class Fetcher {
     }
   }
 
-  /** Waits for deliverable records, a partition failure, {@link #wakeup} or the timeout. */
+  /** Waits for work for {@link #take}, a partition failure, {@link #wakeup} or the timeout. */
   public void await(long timeoutNanos) throws InterruptedException {
-    awaitUntil(() -> consumeWakeup() || collector.hasDeliverableRecords(), timeoutNanos);
+    awaitUntil(
+        () ->
+            consumeWakeup() || collector.hasDeliverableRecords()
+                ? 0
+                : collector.nanosUntilRoom(Ticks.now()),
+        timeoutNanos);
   }
 
   private boolean consumeWakeup() {
@@ -193,13 +202,14 @@ public final class Fetcher {
     return woken;
   }
 
-  private void awaitUntil(BooleanSupplier condition, long timeoutNanos)
-      throws InterruptedException {
+  /** Waits until {@code nanosLeft} returns 0. It is asked again after every change. */
+  private void awaitUntil(LongSupplier nanosLeft, long timeoutNanos) throws InterruptedException {
     state.lock.lockInterruptibly();
     try {
       long remaining = timeoutNanos;
-      while (!condition.getAsBoolean() && !state.closed && remaining > 0) {
-        remaining = state.changed.awaitNanos(remaining);
+      long wait;
+      while ((wait = Math.min(nanosLeft.getAsLong(), remaining)) > 0 && !state.closed) {
+        remaining -= wait - state.changed.awaitNanos(wait);
       }
     } finally {
       state.lock.unlock();
@@ -345,7 +355,8 @@ public final class Fetcher {
     boolean awaitPosition(long timeoutNanos) throws InterruptedException {
       if (!state.withLock(cursor::hasPosition)) {
         sender.send();
-        awaitUntil(() -> cursor.hasPosition() || cursor.failure != null, timeoutNanos);
+        awaitUntil(
+            () -> cursor.hasPosition() || cursor.failure != null ? 0 : Ticks.NEVER, timeoutNanos);
       }
       return state.withLock(cursor::hasPosition);
     }

@@ -7,7 +7,8 @@
  * <ol>
  *   <li>In the background, {@code FetchPlanner} decides which requests to send, {@code FetchSender}
  *       sends them and {@code FetchResponseHandler} buffers the batches.
- *   <li>On the application's thread, {@code FetchCollector} decodes and delivers them.
+ *   <li>On the application's thread, {@code FetchCollector} decodes and delivers them, within the
+ *       {@code DecodeBudget}.
  * </ol>
  *
  * <p>Both stages ask {@code FairCredit} how many records each partition may have.
