@@ -9,6 +9,7 @@ import java.util.Collection;
 import java.util.Collections;
 import java.util.Comparator;
 import java.util.HashMap;
+import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Locale;
 import java.util.Map;
@@ -20,11 +21,14 @@ import org.jspecify.annotations.Nullable;
 
 /** Deterministic strategies for assigning partitions to members. */
 enum Assignor {
-  /** Balances the counts and moves as few partitions as possible (see KIP-54). */
+  /**
+   * Like {@link #UNIFORM}, but partition n of all topics with the same subscribers has one owner,
+   * so that a member can join those topics by key.
+   */
   STICKY,
   /** Gives each member a consecutive range of each topic, in member order. */
   RANGE,
-  /** Balances the counts and ignores the current assignment. */
+  /** Balances the counts and moves as few partitions as possible (see KIP-54). */
   UNIFORM;
 
   /** Returns the assignor with this name, or null. The empty name selects the default. */
@@ -53,17 +57,14 @@ enum Assignor {
   Map<String, NavigableSet<PartitionKey>> assign(Input input) {
     Builder builder = new Builder(input);
     switch (this) {
-      case STICKY -> {
-        builder.keep(input.current());
-        builder.assignRemaining();
-        builder.balance();
-      }
+      case STICKY -> builder.assignBundles(builder.equalNumbers(), input.current());
       case RANGE -> builder.assignRanges();
-      case UNIFORM -> builder.assignRemaining();
+      case UNIFORM -> builder.assignBundles(builder.singlePartitions(), input.current());
     }
     return builder.assignment;
   }
 
+  /** A <i>bundle</i> is a list of partitions with the same subscribers that get one owner. */
   private static final class Builder {
     final Map<String, NavigableSet<PartitionKey>> assignment = new TreeMap<>();
 
@@ -72,6 +73,7 @@ enum Assignor {
 
     private final List<PartitionKey> partitions = new ArrayList<>();
     private final Map<PartitionKey, String> owners = new HashMap<>();
+    private final Map<PartitionKey, List<PartitionKey>> bundleOf = new HashMap<>();
     private final Collection<ClusterTopics.Topic> topics;
 
     Builder(Input input) {
@@ -116,21 +118,58 @@ enum Assignor {
       partitionsOf(member).add(partition);
     }
 
-    void keep(Map<PartitionKey, String> current) {
-      for (PartitionKey partition : partitions) {
+    List<List<PartitionKey>> singlePartitions() {
+      return partitions.stream().map(List::of).toList();
+    }
+
+    /** Bundles the partitions that have the same number and the same subscribers. */
+    List<List<PartitionKey>> equalNumbers() {
+      Map<List<String>, List<List<PartitionKey>>> bySubscribers = new LinkedHashMap<>();
+      for (ClusterTopics.Topic topic : topics) {
+        List<String> members = subscribers.get(topic.id());
+        if (members == null) {
+          continue;
+        }
+        var byNumber = bySubscribers.computeIfAbsent(members, key -> new ArrayList<>());
+        for (int p = 0; p < topic.partitions(); p++) {
+          if (p == byNumber.size()) {
+            byNumber.add(new ArrayList<>());
+          }
+          byNumber.get(p).add(new PartitionKey(topic.id(), p));
+        }
+      }
+      return bySubscribers.values().stream().flatMap(List::stream).toList();
+    }
+
+    void assignBundles(List<List<PartitionKey>> bundles, Map<PartitionKey, String> current) {
+      for (List<PartitionKey> bundle : bundles) {
+        bundle.forEach(partition -> bundleOf.put(partition, bundle));
+        keep(bundle, current);
+      }
+      for (List<PartitionKey> bundle : bundles) {
+        if (!owners.containsKey(bundle.get(0))) {
+          assignAll(bundle, leastLoadedSubscriber(bundle.get(0)));
+        }
+      }
+      balance();
+    }
+
+    /** Gives a bundle to the subscriber that owns most of it, if any subscriber owns a part. */
+    private void keep(List<PartitionKey> bundle, Map<PartitionKey, String> current) {
+      Map<String, Integer> owned = new TreeMap<>();
+      for (PartitionKey partition : bundle) {
         String owner = current.get(partition);
         if (owner != null && subscribersOf(partition).contains(owner)) {
-          assign(partition, owner);
+          owned.merge(owner, 1, Integer::sum);
         }
+      }
+      if (!owned.isEmpty()) {
+        assignAll(bundle, Collections.max(owned.entrySet(), Map.Entry.comparingByValue()).getKey());
       }
     }
 
-    void assignRemaining() {
-      for (PartitionKey partition : partitions) {
-        if (!owners.containsKey(partition)) {
-          assign(partition, leastLoadedSubscriber(partition));
-        }
-      }
+    private void assignAll(List<PartitionKey> bundle, String member) {
+      bundle.forEach(partition -> assign(partition, member));
     }
 
     private String leastLoadedSubscriber(PartitionKey partition) {
@@ -138,25 +177,26 @@ enum Assignor {
     }
 
     /**
-     * Moves partitions from the most loaded to the least loaded members. Each move lowers the sum
-     * of squared counts, so the loop terminates. Members with equal subscriptions then differ by at
-     * most one partition.
+     * Moves bundles from the most loaded to the least loaded members. Each move lowers the sum of
+     * squared partition counts, so the loop terminates. Members with equal subscriptions then
+     * differ by at most one bundle.
      */
-    void balance() {
+    private void balance() {
       boolean moved = true;
       while (moved) {
         List<String> byLoadDescending = new ArrayList<>(assignment.keySet());
         byLoadDescending.sort(Comparator.comparingInt(this::load).reversed().thenComparing(m -> m));
-        moved = byLoadDescending.stream().anyMatch(this::moveOnePartition);
+        moved = byLoadDescending.stream().anyMatch(this::moveOneBundle);
       }
     }
 
-    /** Moves the donor's last partition whose move improves the balance, if there is one. */
-    private boolean moveOnePartition(String donor) {
+    /** Moves the donor's last bundle whose move improves the balance, if there is one. */
+    private boolean moveOneBundle(String donor) {
       for (PartitionKey partition : partitionsOf(donor).descendingSet()) {
         String recipient = leastLoadedSubscriber(partition);
-        if (load(donor) - load(recipient) >= 2) {
-          assign(partition, recipient);
+        List<PartitionKey> bundle = requireNonNull(bundleOf.get(partition));
+        if (load(donor) - load(recipient) > bundle.size()) {
+          assignAll(bundle, recipient);
           return true;
         }
       }

@@ -70,9 +70,13 @@ record Rebalance(long minEpoch, Set<String> removed, ConsumerGroupEntry next) {
       }
       members.put(heartbeat.member(), heartbeat.toMember(new TreeMap<>(), new TreeMap<>()));
     }
+    boolean kafka =
+        entry != null
+            && entry.usesConsumerProtocol()
+            && joining.stream().allMatch(waiting -> waiting.heartbeat().kafka());
     TargetAssignment target =
         new TargetAssignment(
-            group, entry, members.values(), successors, ownedPartitions, rejected, topics);
+            group, entry, members.values(), successors, ownedPartitions, rejected, topics, kafka);
     return new Rebalance(minEpoch, removed, target.compute());
   }
 

@@ -31,6 +31,7 @@ import org.jspecify.annotations.Nullable;
  * @param successors maps the old member id of a restarted static member to its new one
  * @param ownedPartitions the possibly owned partitions and claim epochs, by member
  * @param rejected the fence epochs of rejected claims, by member
+ * @param kafka whether the members are Kafka clients (KIP-848)
  */
 record TargetAssignment(
     String name,
@@ -39,7 +40,8 @@ record TargetAssignment(
     Map<String, String> successors,
     Map<String, Map<PartitionKey, Long>> ownedPartitions,
     Map<String, Map<PartitionKey, Long>> rejected,
-    ClusterTopics topics) {
+    ClusterTopics topics,
+    boolean kafka) {
 
   private static final long EPOCH_OF_THE_ENTRY = 0;
 
@@ -53,8 +55,10 @@ record TargetAssignment(
         member.target().keySet().forEach(partition -> owners.put(partition, owner));
       }
     }
+    // Kafka's default assignor, uniform, is stored as "sticky". It does not keep topics together.
+    Assignor strategy = kafka && assignor == Assignor.STICKY ? Assignor.UNIFORM : assignor;
     Map<String, NavigableSet<PartitionKey>> assignment =
-        assignor.assign(new Assignor.Input(members, topics, owners));
+        strategy.assign(new Assignor.Input(members, topics, owners));
     NavigableMap<String, MemberEntry> nextMembers = new TreeMap<>();
     for (MemberEntry member : members) {
       NavigableMap<PartitionKey, Long> target = new TreeMap<>();

@@ -6,6 +6,7 @@ import io.millrace.broker.cluster.metadata.state.MemberEntry;
 import io.millrace.broker.cluster.metadata.state.PartitionKey;
 import io.millrace.broker.cluster.metadata.state.Subscription;
 import java.util.ArrayList;
+import java.util.Collections;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
@@ -20,6 +21,7 @@ import net.jqwik.api.ForAll;
 import net.jqwik.api.Property;
 import net.jqwik.api.Provide;
 import net.jqwik.api.constraints.IntRange;
+import net.jqwik.api.constraints.Size;
 
 class AssignorProperties {
 
@@ -32,22 +34,23 @@ class AssignorProperties {
   }
 
   private static MemberEntry member(String id, List<String> wanted) {
+    return member(id, new Subscription(wanted, List.of(), List.of()));
+  }
+
+  private static MemberEntry member(String id, Subscription subscription) {
     return new MemberEntry(
-        id,
-        "",
-        "",
-        1000,
-        0,
-        "sticky",
-        new Subscription(wanted, List.of(), List.of()),
-        new TreeMap<>(),
-        new TreeMap<>());
+        id, "", "", 1000, 0, "sticky", subscription, new TreeMap<>(), new TreeMap<>());
   }
 
   /** Each member's subscription is a bit set of topics. */
   @Provide
   Arbitrary<List<Integer>> wishes() {
     return Arbitraries.integers().between(0, 7).list().ofMinSize(1).ofMaxSize(8);
+  }
+
+  @Provide
+  Arbitrary<Assignor> sticky() {
+    return Arbitraries.of(Assignor.STICKY, Assignor.UNIFORM);
   }
 
   private static List<MemberEntry> members(List<Integer> wishes) {
@@ -99,25 +102,27 @@ class AssignorProperties {
 
   @Property
   void stickyBalancesWithMinimalMoves(
+      @ForAll("sticky") Assignor assignor,
+      @ForAll @IntRange(min = 1, max = 3) int topicCount,
       @ForAll @IntRange(min = 1, max = 40) int partitions,
       @ForAll @IntRange(min = 1, max = 8) int before,
       @ForAll @IntRange(min = 1, max = 8) int after) {
-    ClusterTopics topics = topics(List.of(partitions));
+    ClusterTopics topics = topics(Collections.nCopies(topicCount, partitions));
     List<MemberEntry> old = new ArrayList<>();
     for (int i = 0; i < before; i++) {
-      old.add(member("m" + i, List.of("t0")));
+      old.add(member("m" + i, List.of("t0", "t1", "t2")));
     }
     Map<PartitionKey, String> current =
-        owners(Assignor.STICKY.assign(new Assignor.Input(old, topics, Map.of())));
+        owners(assignor.assign(new Assignor.Input(old, topics, Map.of())));
     List<MemberEntry> now = new ArrayList<>();
     for (int i = 0; i < after; i++) {
-      now.add(member("m" + i, List.of("t0")));
+      now.add(member("m" + i, List.of("t0", "t1", "t2")));
     }
     Map<String, NavigableSet<PartitionKey>> given =
-        Assignor.STICKY.assign(new Assignor.Input(now, topics, current));
+        assignor.assign(new Assignor.Input(now, topics, current));
     int minimum = given.values().stream().mapToInt(NavigableSet::size).min().orElseThrow();
     int maximum = given.values().stream().mapToInt(NavigableSet::size).max().orElseThrow();
-    assertThat(maximum - minimum).isLessThanOrEqualTo(1);
+    assertThat(maximum - minimum).isLessThanOrEqualTo(assignor == Assignor.STICKY ? topicCount : 1);
     Map<PartitionKey, String> owners = owners(given);
     long moved =
         owners.entrySet().stream()
@@ -138,6 +143,7 @@ class AssignorProperties {
 
   @Property
   void stickyBalancesEqualSubscriptions(
+      @ForAll("sticky") Assignor assignor,
       @ForAll("wishes") List<Integer> wishes,
       @ForAll List<@IntRange(min = 0, max = 9) Integer> owned) {
     ClusterTopics topics = topics(List.of(5, 3, 7));
@@ -150,17 +156,72 @@ class AssignorProperties {
       }
     }
     Map<String, NavigableSet<PartitionKey>> given =
-        Assignor.STICKY.assign(new Assignor.Input(members, topics, current));
+        assignor.assign(new Assignor.Input(members, topics, current));
     for (MemberEntry one : members) {
       for (MemberEntry other : members) {
         if (one.subscription().equals(other.subscription())) {
-          assertThat(given.get(one.id()).size() - given.get(other.id()).size()).isBetween(-1, 1);
+          int bundle = assignor == Assignor.STICKY ? one.subscription().topics().size() : 1;
+          assertThat(given.get(one.id()).size() - given.get(other.id()).size())
+              .isBetween(-bundle, bundle);
         }
       }
     }
     Map<String, NavigableSet<PartitionKey>> again =
-        Assignor.STICKY.assign(new Assignor.Input(members, topics, owners(given)));
+        assignor.assign(new Assignor.Input(members, topics, owners(given)));
     assertThat(again).isEqualTo(given);
+  }
+
+  @Property
+  void stickyKeepsTopicsWithTheSameSubscribersTogether(
+      @ForAll Assignor previous,
+      @ForAll("wishes") List<Integer> before,
+      @ForAll("wishes") List<Integer> after,
+      @ForAll @Size(3) List<@IntRange(min = 1, max = 9) Integer> partitions) {
+    ClusterTopics topics = topics(partitions);
+    var current = owners(previous.assign(new Assignor.Input(members(before), topics, Map.of())));
+    List<MemberEntry> members = members(after);
+    Map<List<?>, String> ownerOfNumber = new HashMap<>();
+    owners(Assignor.STICKY.assign(new Assignor.Input(members, topics, current)))
+        .forEach(
+            (partition, owner) -> {
+              String topic = topics.get(partition.topicId()).name();
+              var subscribers = members.stream().filter(m -> m.subscription().covers(topic));
+              List<?> key = List.of(subscribers.toList(), partition.partition());
+              assertThat(ownerOfNumber.computeIfAbsent(key, k -> owner)).isEqualTo(owner);
+            });
+  }
+
+  @Property
+  void stickyLeavesNoMemberIdleWhileAnotherHasTwoNumbers(
+      @ForAll @IntRange(min = 1, max = 12) int members,
+      @ForAll @Size(3) List<@IntRange(min = 1, max = 9) Integer> partitions) {
+    ClusterTopics topics = topics(partitions);
+    Map<PartitionKey, String> owners = Map.of();
+    for (int joined = 1; joined <= members; joined++) {
+      var input = new Assignor.Input(members(Collections.nCopies(joined, 7)), topics, owners);
+      owners = owners(Assignor.STICKY.assign(input));
+      assertThat(new TreeSet<>(owners.values()))
+          .hasSize(Math.min(joined, Collections.max(partitions)));
+    }
+  }
+
+  @Property
+  void topicThatIsCreatedOrGrowsToTheSizeOfAnotherMovesAtMostOneNumber(
+      @ForAll @IntRange(min = 1, max = 8) int members,
+      @ForAll @IntRange(min = 1, max = 20) int partitions,
+      @ForAll boolean grows) {
+    List<MemberEntry> all = new ArrayList<>();
+    for (int i = 0; i < members; i++) {
+      all.add(member("m" + i, new Subscription(List.of(), List.of("t*"), List.of())));
+    }
+    ClusterTopics small = topics(grows ? List.of(partitions, 1) : List.of(partitions));
+    var before = owners(Assignor.STICKY.assign(new Assignor.Input(all, small, Map.of())));
+    ClusterTopics large = topics(List.of(partitions, partitions));
+    var after = owners(Assignor.STICKY.assign(new Assignor.Input(all, large, before)));
+    // The owner of number 0 had one more partition than numbers, so it may receive a number.
+    assertThat(before.keySet())
+        .filteredOn(partition -> !before.get(partition).equals(after.get(partition)))
+        .hasSizeLessThanOrEqualTo(grows ? 1 : 0);
   }
 
   @Example

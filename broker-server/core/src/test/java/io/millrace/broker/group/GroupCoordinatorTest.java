@@ -5,6 +5,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import com.google.protobuf.Int64Value;
 import com.google.protobuf.Message;
 import io.millrace.broker.cluster.message.MetadataCommand;
+import io.millrace.broker.cluster.metadata.message.ClassicGroupImage;
 import io.millrace.broker.cluster.metadata.message.UpdateGroup;
 import io.millrace.broker.cluster.metadata.state.ConsumerGroupEntry;
 import io.millrace.broker.cluster.metadata.state.MemberEntry;
@@ -30,11 +31,15 @@ import java.util.Deque;
 import java.util.List;
 import java.util.Map;
 import java.util.OptionalLong;
+import java.util.Set;
 import java.util.TreeMap;
 import java.util.UUID;
 import java.util.stream.IntStream;
+import java.util.stream.Stream;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
 
 class GroupCoordinatorTest {
 
@@ -167,6 +172,31 @@ class GroupCoordinatorTest {
     Call call = send(join(member));
     commit();
     return call;
+  }
+
+  @ParameterizedTest
+  @CsvSource({"false, 1", "true, 2"})
+  void defaultKeepsTopicsTogetherExceptForKafkaMembers(boolean kafka, long owners) {
+    topics.add(new ClusterTopics.Topic(new UUID(1, 2), "small-a", 1));
+    topics.add(new ClusterTopics.Topic(new UUID(1, 3), "small-b", 1));
+    // Native members may take over an empty group that Kafka's members have used.
+    var usedByKafka = ClassicGroupImage.newBuilder().setConsumerProtocol(true);
+    var update = UpdateGroup.newBuilder().setGroup(GROUP).setClassic(usedByKafka);
+    entries.put(GROUP, ConsumerGroupEntry.apply(null, index, update.build()));
+    changed();
+    var joins =
+        Stream.of("a", "b")
+            .map(id -> join(id).clearTopics().addPatterns("small-*").build())
+            .map(request -> Heartbeat.of(request, "1.2.3.4", user, kafka))
+            .map(heartbeat -> new PendingJoins.Waiting(heartbeat, new Call()))
+            .toList();
+
+    ConsumerGroupEntry next =
+        Rebalance.of(GROUP, entries.get(GROUP), Set.of(), id -> null, joins, view.topics()).next();
+
+    assertThat(next.assignor()).isEqualTo("sticky");
+    assertThat(next.members().values().stream().filter(m -> !m.target().isEmpty()).count())
+        .isEqualTo(owners);
   }
 
   @Test

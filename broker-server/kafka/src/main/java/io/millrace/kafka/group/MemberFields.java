@@ -40,7 +40,10 @@ record MemberFields(
     static final Matches NONE = new Matches("", List.of(), 0);
   }
 
-  /** Kafka's {@code uniform} balances the counts and moves few partitions, as our sticky does. */
+  /**
+   * The default of each protocol is stored as "sticky". For Kafka's members, the coordinator then
+   * balances single partitions and moves few of them, as Kafka's {@code uniform} does.
+   */
   static final Map<String, String> NATIVE_ASSIGNORS = Map.of("uniform", "sticky", "range", "range");
 
   static final MemberFields NONE =
