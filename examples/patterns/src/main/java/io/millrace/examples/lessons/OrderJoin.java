@@ -30,7 +30,10 @@ public final class OrderJoin implements Example {
 
   static final int ORDERS = 1_000;
 
-  enum Reply { YES, NO }
+  enum Reply {
+    YES,
+    NO
+  }
 
   record Result(int replies, long deadLetters, int decisions, long confirmed, long rejected) {}
 
@@ -55,14 +58,14 @@ public final class OrderJoin implements Example {
           client.subscribeTransactional(config, string(), reply, string(), string(), this::join);
     }
 
-    private void join(
-        ConsumerRecord<String, Reply> reply, HandlerTransaction<String, String> tx) {
+    private void join(ConsumerRecord<String, Reply> reply, HandlerTransaction<String, String> tx) {
       var other = waiting.get(reply.key());
       if (other == null || other.topic().equals(reply.topic()) || !tx.ack(other)) {
         waiting.put(reply.key(), reply);
         return;
       }
-      String decision = reply.value() == Reply.YES && other.value() == Reply.YES ? "confirmed" : "rejected";
+      String decision =
+          reply.value() == Reply.YES && other.value() == Reply.YES ? "confirmed" : "rejected";
       tx.send(ProducerRecord.of(orders, reply.key(), decision));
       tx.ack(reply);
       waiting.remove(reply.key());
@@ -86,7 +89,8 @@ public final class OrderJoin implements Example {
 
     sandbox.say("Sending the payments' replies, and one that is malformed");
     sandbox.produce(1, i -> ProducerRecord.of(payments, "order-7", "maybe"));
-    sandbox.produce(ORDERS, i -> ProducerRecord.of(payments, "order-" + i, i % 10 == 0 ? "NO" : "YES"));
+    sandbox.produce(
+        ORDERS, i -> ProducerRecord.of(payments, "order-" + i, i % 10 == 0 ? "NO" : "YES"));
     sandbox.await("the dead letter", () -> deadLetters(first) + deadLetters(second) > 0);
     sandbox.say("Stopping one instance, which forgets the replies that it holds");
     first.subscription.close();
