@@ -34,7 +34,7 @@ final class Delivery extends HeldRecord {
   /** When a polling application's time for the record ends. The lease is kept alive until then. */
   long deadlineNanos;
 
-  /** Whether the session has failed the attempt at its deadline. */
+  /** Whether the source has failed the attempt at its deadline. */
   volatile boolean timedOut;
 
   boolean extending;

@@ -9,7 +9,7 @@ import java.time.Duration;
 import java.util.concurrent.CompletableFuture;
 
 /** A deserialized {@link Delivery}, as the application sees it. */
-record LeasedRecord<K, V>(QueueSession session, Delivery delivery, ConsumerRecord<K, V> record)
+record LeasedRecord<K, V>(QueueSource source, Delivery delivery, ConsumerRecord<K, V> record)
     implements QueueRecord<K, V> {
 
   @Override
@@ -19,28 +19,28 @@ record LeasedRecord<K, V>(QueueSession session, Delivery delivery, ConsumerRecor
 
   @Override
   public CompletableFuture<Void> ack() {
-    return session.settle(delivery, Settler.ACK);
+    return source.settle(delivery, Settler.ACK);
   }
 
   @Override
   public CompletableFuture<Void> retry() {
-    return session.settle(delivery, Settler.RETRY);
+    return source.settle(delivery, Settler.RETRY);
   }
 
   @Override
   public CompletableFuture<Void> retry(Duration delay) {
     long millis = Checks.delay("delay", delay, Duration.ZERO, QueueHeaders.MAX_DELAY);
-    return session.settle(delivery, Settler.RETRY.toBuilder().setMillis(millis).build());
+    return source.settle(delivery, Settler.RETRY.toBuilder().setMillis(millis).build());
   }
 
   @Override
   public CompletableFuture<Void> release() {
-    return session.settle(delivery, Settler.RELEASE);
+    return source.settle(delivery, Settler.RELEASE);
   }
 
   @Override
   public CompletableFuture<Void> reject(String reason) {
-    return session.settle(
+    return source.settle(
         delivery,
         Settler.failure(SettleAction.SETTLE_REJECT, Checks.notNull("reason", reason), ""));
   }
@@ -48,7 +48,7 @@ record LeasedRecord<K, V>(QueueSession session, Delivery delivery, ConsumerRecor
   @Override
   public CompletableFuture<Void> extend(Duration timeout) {
     long millis = Checks.delay("timeout", timeout, Duration.ofMillis(100), Duration.ofHours(12));
-    return session.extend(delivery, millis);
+    return source.extend(delivery, millis);
   }
 
   @Override

@@ -48,13 +48,8 @@ public final class PollingQueueConsumer<K, V> implements QueueConsumer<K, V>, St
     this.onClose = onClose;
     this.session =
         new QueueSession(
-            context,
-            jobs,
-            config,
-            config.prefetch().orElse(QueueSession.DEFAULT_PREFETCH),
-            1,
-            true);
-    this.engine = session.engine;
+            context, jobs, config, config.prefetch().orElse(QueueSource.DEFAULT_PREFETCH), 1, true);
+    this.engine = session.source.engine;
     this.lock = session.lock();
     this.available = lock.newCondition();
     session.start(available::signalAll);
@@ -71,7 +66,7 @@ public final class PollingQueueConsumer<K, V> implements QueueConsumer<K, V>, St
       for (Delivery delivery : deliveries) {
         try {
           var record = decoder.decodeForPoll(delivery.record, delivery.count);
-          records.add(new LeasedRecord<>(session, delivery, record));
+          records.add(new LeasedRecord<>(session.source, delivery, record));
         } catch (Exception | StackOverflowError e) {
           Failure failure = Failure.classify(e, config.classifier());
           lock.run(() -> engine.failed(delivery, failure));
@@ -91,7 +86,7 @@ public final class PollingQueueConsumer<K, V> implements QueueConsumer<K, V>, St
     waitingPolls++;
     List<Delivery> deliveries = engine.take(pollSize());
     while (deliveries.isEmpty() && mayWait(deadlineNanos)) {
-      session.setDemand(engine.mayStart() ? (long) waitingPolls * pollSize() : 0);
+      session.source.setDemand(engine.mayStart() ? (long) waitingPolls * pollSize() : 0);
       lock.await(available, Math.min(deadlineNanos, engine.nextTakeNanos(pollSize())));
       deliveries = engine.take(pollSize());
     }
@@ -99,18 +94,20 @@ public final class PollingQueueConsumer<K, V> implements QueueConsumer<K, V>, St
     woken = false;
     // After an empty poll, the next records are leased for the next one.
     int polls = Math.max(waitingPolls, deliveries.isEmpty() ? 1 : 0);
-    session.setDemand(engine.mayStart() ? (long) polls * pollSize() : 0);
+    session.source.setDemand(engine.mayStart() ? (long) polls * pollSize() : 0);
     deliveries.forEach(delivery -> engine.callStarted(List.of(delivery)));
     return deliveries;
   }
 
   private int pollSize() {
-    return config.prefetch().isEmpty() || engine.isHeldBack() ? 1 : session.recordsPerRequest();
+    return config.prefetch().isEmpty() || engine.isHeldBack()
+        ? 1
+        : session.source.recordsPerRequest();
   }
 
   private boolean mayWait(long deadlineNanos) {
     return !woken
-        && !session.isClosing()
+        && !session.source.isClosing()
         && Ticks.now() < deadlineNanos
         && !Thread.currentThread().isInterrupted();
   }
@@ -122,7 +119,7 @@ public final class PollingQueueConsumer<K, V> implements QueueConsumer<K, V>, St
 
   @Override
   public ConsumerStats stats() {
-    return session.stats();
+    return session.source.stats();
   }
 
   @Override

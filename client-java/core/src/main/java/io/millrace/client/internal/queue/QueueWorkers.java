@@ -44,7 +44,7 @@ public final class QueueWorkers<K, V> extends Workers<Delivery, QueueRecord<K, V
       Consumer<StagedClose> onClose) {
     int wanted = handler.takesBatches() ? config.batchSize() : 1;
     int twoEach = (int) Math.min(MAX_PREFETCH, 2L * wanted * config.workers());
-    int prefetch = config.prefetch().orElse(Math.max(QueueSession.DEFAULT_PREFETCH, twoEach));
+    int prefetch = config.prefetch().orElse(Math.max(QueueSource.DEFAULT_PREFETCH, twoEach));
     var settings =
         new Settings(
             config.queue(),
@@ -67,7 +67,7 @@ public final class QueueWorkers<K, V> extends Workers<Delivery, QueueRecord<K, V
       RecordDecoder<K, V> decoder,
       Handler<QueueRecord<K, V>> handler,
       Consumer<StagedClose> onClose) {
-    super(context, session, session.engine, settings, handler);
+    super(context, session, session.source.engine, settings, handler);
     this.session = session;
     this.settings = settings;
     this.decoder = decoder;
@@ -78,17 +78,18 @@ public final class QueueWorkers<K, V> extends Workers<Delivery, QueueRecord<K, V
   protected @Nullable QueueRecord<K, V> decode(Delivery delivery) throws IOException {
     return delivery.settled
         ? null
-        : new LeasedRecord<>(session, delivery, decoder.decode(delivery.record, delivery.count));
+        : new LeasedRecord<>(
+            session.source, delivery, decoder.decode(delivery.record, delivery.count));
   }
 
   @Override
   protected void setIdleWorkers(int count) {
-    session.setDemand((long) count * settings.batchSize());
+    session.source.setDemand((long) count * settings.batchSize());
   }
 
   @Override
   protected void abandon(List<Delivery> deliveries, boolean counts) {
-    session.abandon(deliveries, counts);
+    session.source.abandon(deliveries, counts);
   }
 
   @Override
@@ -99,7 +100,7 @@ public final class QueueWorkers<K, V> extends Workers<Delivery, QueueRecord<K, V
   @Override
   public void pause() {
     super.pause();
-    session.lock().run(session::releaseUntaken);
+    session.lock().run(session.source::releaseUntaken);
   }
 
   @Override
@@ -109,7 +110,7 @@ public final class QueueWorkers<K, V> extends Workers<Delivery, QueueRecord<K, V
 
   @Override
   public ConsumerStats stats() {
-    return session.stats();
+    return session.source.stats();
   }
 
   @Override

@@ -41,6 +41,7 @@ import java.util.TreeMap;
 import java.util.UUID;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.Predicate;
 import org.jspecify.annotations.Nullable;
 
@@ -60,7 +61,8 @@ import org.jspecify.annotations.Nullable;
  * leader 3 has high records    gets the credit, for as long as it has them
  * </pre>
  *
- * <p>Confined to the event loop, except for {@link #isIdle} and {@link #lastError}.
+ * <p>Confined to the event loop, except for {@link #sendSoon}, {@link #isIdle} and {@link
+ * #lastError}.
  */
 final class Receiver {
 
@@ -143,6 +145,7 @@ final class Receiver {
   private final Set<Poll> leasing = ConcurrentHashMap.newKeySet();
 
   private final PriorityTurns turns = new PriorityTurns();
+  private final AtomicBoolean scheduled = new AtomicBoolean();
 
   /**
    * One unavailable partition fails a whole request, so an error causes separate polls for a while.
@@ -161,9 +164,20 @@ final class Receiver {
     this.settler = settler;
   }
 
-  /** Sends the requests that the session's credit allows. */
-  void send() {
-    if (stopped || session.isClosing()) {
+  void sendSoon() {
+    if (!scheduled.getAndSet(true)) {
+      context.schedule(
+          () -> {
+            scheduled.set(false);
+            send();
+          },
+          0);
+    }
+  }
+
+  /** Sends the requests that the credit allows. */
+  private void send() {
+    if (stopped || session.source.isClosing()) {
       return;
     }
     List<Source> inTurn = updateSources();
@@ -176,9 +190,10 @@ final class Receiver {
   }
 
   private void leaseFromOnly(Source source) {
-    int credit = session.credit(requested(poll -> true), requested(poll -> poll.source == source));
+    int credit =
+        session.source.credit(requested(poll -> true), requested(poll -> poll.source == source));
     while (credit > 0 && !source.backingOff && source.leasingRequests < PIPELINE_DEPTH) {
-      int records = Math.min(credit, session.recordsPerRequest());
+      int records = Math.min(credit, session.source.recordsPerRequest());
       send(source, QueuePriority.PRIORITY_NONE, records, true, Set.of());
       credit -= records;
     }
@@ -186,7 +201,7 @@ final class Receiver {
 
   private void leaseByPriority(List<Source> inTurn) {
     int credit =
-        session.credit(requested(poll -> true), requested(poll -> !poll.source.isOverdue()));
+        session.source.credit(requested(poll -> true), requested(poll -> !poll.source.isOverdue()));
     while (credit > 0) {
       Set<QueuePriority> ready = EnumSet.noneOf(QueuePriority.class);
       inTurn.stream().filter(source -> !source.isOverdue()).forEach(each -> ready.add(each.ready));
@@ -194,7 +209,7 @@ final class Receiver {
       if (ready.isEmpty()) {
         return;
       }
-      Turn turn = turns.peek(ready, Math.min(credit, session.recordsPerRequest()));
+      Turn turn = turns.peek(ready, Math.min(credit, session.source.recordsPerRequest()));
       Optional<Source> next =
           inTurn.stream()
               .filter(source -> source.ready == turn.priority() && source.leasingRequests == 0)
@@ -257,7 +272,7 @@ final class Receiver {
       awaitLeader(source);
       return false;
     }
-    QueueSession.RetryLimit retries = session.retryLimit();
+    QueueSource.RetryLimit retries = session.source.retryLimit();
     int waitMillis = (int) Math.min(WAIT_MILLIS, retries.millis());
     QueueReceiveRequest request =
         QueueReceiveRequest.newBuilder()
@@ -359,12 +374,13 @@ final class Receiver {
         if (response.getAcquiredCount() > 0) {
           List<Delivery> deliveries = decode(response, payload);
           turns.delivered(request.getMinPriority(), deliveries.size(), competing);
-          if (stopped || !session.add(deliveries, response)) {
+          if (stopped || !session.source.add(deliveries, response)) {
             settler.cancel(request);
           }
         }
       } catch (InvalidBatchException e) {
-        session.log.warn("cannot decode a batch; its records return when their lease expires", e);
+        session.source.log.warn(
+            "cannot decode a batch; its records return when their lease expires", e);
       } catch (MillraceException missingCodec) {
         settler.cancel(request);
         stop(missingCodec);

@@ -6,6 +6,7 @@ import io.millrace.client.errors.LeaseLostException;
 import io.millrace.client.internal.ClientContext;
 import io.millrace.client.internal.metadata.PartitionCall;
 import io.millrace.client.internal.network.Api;
+import io.millrace.client.internal.util.SessionLock;
 import io.millrace.client.internal.util.Ticks;
 import io.millrace.common.ErrorCode;
 import io.millrace.common.MillraceException;
@@ -25,6 +26,7 @@ import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.stream.LongStream;
 import org.jspecify.annotations.Nullable;
@@ -32,7 +34,9 @@ import org.jspecify.annotations.Nullable;
 /**
  * Sends settlements to the partition leaders. Records of one lease that get the same action become
  * one settlement with offset ranges, so acknowledging a thousand records usually takes a few bytes.
- * Thread-safe.
+ *
+ * <p>While a request is in flight, further settlements wait for each other. Those are guarded by
+ * the session's lock. {@link #cancel} and {@link #isIdle} are thread-safe.
  */
 final class Settler {
 
@@ -43,6 +47,9 @@ final class Settler {
 
   /** Keeps a request within the frame limit even if every settlement has a stack trace. */
   private static final int MAX_PER_REQUEST = 64;
+
+  /** The longest that a settlement waits for an earlier one, whose leader may be unavailable. */
+  private static final long LINGER_NANOS = TimeUnit.MILLISECONDS.toNanos(2);
 
   /** An action for one record. The settlement names neither the lease nor the offset. */
   record Item(Delivery delivery, Settlement action, CompletableFuture<Void> result) {}
@@ -56,15 +63,28 @@ final class Settler {
 
   private record Batch(Key key, List<Item> items) {}
 
+  /** Called under the lock when settlements have been sent, which frees their credit. */
+  Runnable onFlush = () -> {};
+
   private final ClientContext context;
   private final QueueInfo queue;
+  private final SessionLock lock;
   private final Listener listener;
+  private final Runnable onRequestFinished;
+  private final List<Item> unsent = new ArrayList<>();
   private final AtomicInteger inFlight = new AtomicInteger();
 
-  Settler(ClientContext context, QueueInfo queue, Listener listener) {
+  Settler(
+      ClientContext context,
+      QueueInfo queue,
+      SessionLock lock,
+      Listener listener,
+      Runnable onRequestFinished) {
     this.context = context;
     this.queue = queue;
+    this.lock = lock;
     this.listener = listener;
+    this.onRequestFinished = onRequestFinished;
   }
 
   private static Settlement.Builder action(SettleAction action) {
@@ -94,13 +114,41 @@ final class Settler {
     return action(action).setReason(reason.substring(0, length)).setStack(stack).build();
   }
 
-  void send(List<Item> items) {
+  /** Sends a settlement soon, and at once if {@code maxUnsent} are then waiting. */
+  void add(Item item, int maxUnsent) {
+    unsent.add(item);
+    if (isIdle() || unsent.size() >= maxUnsent) {
+      flush();
+    } else if (unsent.size() == 1) {
+      context.schedule(() -> lock.run(() -> flushIfOldest(item)), LINGER_NANOS);
+    }
+  }
+
+  int unsent() {
+    return unsent.size();
+  }
+
+  private void flushIfOldest(Item item) {
+    if (!unsent.isEmpty() && unsent.get(0) == item) {
+      flush();
+    }
+  }
+
+  void flushIfIdle() {
+    if (!unsent.isEmpty() && isIdle()) {
+      flush();
+    }
+  }
+
+  void flush() {
     Map<Key, Batch> batches = new LinkedHashMap<>();
-    for (Item item : items) {
+    for (Item item : unsent) {
       var key = new Key(item.delivery().record.partition(), item.delivery().lease, item.action());
       batches.computeIfAbsent(key, k -> new Batch(k, new ArrayList<>())).items().add(item);
     }
+    unsent.clear(); // First, because a settlement that fails at once leads back here.
     submit(List.copyOf(batches.values()));
+    onFlush.run();
   }
 
   /** Ends a receive request and releases any records that it has leased. */
@@ -197,7 +245,21 @@ final class Settler {
 
     private void finish(List<Item> finished, @Nullable MillraceException error) {
       inFlight.decrementAndGet();
-      listener.onResult(finished, sentNanos, error);
+      if (!finished.isEmpty()) {
+        listener.onResult(finished, sentNanos, error);
+        context.callbacks().execute(() -> complete(finished, error));
+      }
+      onRequestFinished.run();
+    }
+  }
+
+  private static void complete(List<Item> items, @Nullable MillraceException error) {
+    for (Item item : items) {
+      if (error == null) {
+        item.result().complete(null);
+      } else {
+        item.result().completeExceptionally(error);
+      }
     }
   }
 }
