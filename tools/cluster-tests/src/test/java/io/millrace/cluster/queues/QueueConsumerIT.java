@@ -138,7 +138,9 @@ class QueueConsumerIT extends ConsumerTestBase {
     client.subscribeQueue(queueConfig().handlerTimeout(MOMENT).build(), record -> finish.join());
     awaitCounts(counts -> counts.inFlight() == 1);
 
-    var job = poll(consumer(1), 1).get(0);
+    // The job does not run in the same client again while that call lasts.
+    var other = newClient().queueConsumer(queueConfig().build(), Serdes.string(), Serdes.string());
+    var job = poll(other, 1).get(0);
     finish.complete(null);
     assertThat(job.attempt()).isEqualTo(2);
     assertThat(job.header("tenant")).isEqualTo("anna");

@@ -72,6 +72,13 @@ final class QueueSource implements RecordSource<Delivery> {
   /** For waits that use no attempt. The queue's own backoff only grows with the attempts. */
   private static final Backoff BACKOFF = new Backoff(100, 5_000);
 
+  /**
+   * Gives back a job that hangs in this client. The leader serves the oldest waiting poll, which
+   * may be ours again. The job must return several times within one long poll, or another client's
+   * poll could always be renewed before its turn.
+   */
+  private static final Settlement PASS_ON = Settler.releaseAfter(500);
+
   /** How many redeliveries a request may lease, and for how long it may wait under that limit. */
   record RetryLimit(int records, long millis) {}
 
@@ -231,10 +238,16 @@ final class QueueSource implements RecordSource<Delivery> {
             // The earlier attempts of a batch's record may have been used by its batch.
             delivery.failedAlone = batchSize == 1 ? delivery.count > 1 : delivery.lastAttempt;
             unavailable.recall(delivery, config.queue());
+          }
+          if (batchSize > 1 && unavailable.laneOfRedeliveries() != Lane.RETRY) {
+            // The leader mixes the lanes. Unsorted, they would break up into tiny batches.
+            deliveries.sort(Comparator.comparing(delivery -> delivery.lane));
+          }
+          for (Delivery delivery : deliveries) {
             if (isolation.isActive()) {
               enqueue(delivery, Settler.RELEASE);
             } else if (delivery.isRetry() && running.hung.contains(delivery.job(config.queue()))) {
-              enqueue(delivery, Settler.releaseAfter(BACKOFF.maxMillis()));
+              enqueue(delivery, PASS_ON);
             } else if (!response.getSuspect()) {
               buffered.add(delivery);
             } else if (isolation.tryBegin(delivery)) {
@@ -268,9 +281,9 @@ final class QueueSource implements RecordSource<Delivery> {
     return deliveries;
   }
 
-  /** A batch has either retries or new records, so that a bad record fails only one new batch. */
+  /** A batch comes from one lane, so that a bad record does not fail the good ones again. */
   private boolean mayJoin(Delivery first, Delivery next) {
-    return !first.lastAttempt && !next.lastAttempt && (polled || first.isRetry() == next.isRetry());
+    return !first.lastAttempt && !next.lastAttempt && (polled || first.lane == next.lane);
   }
 
   @Override
@@ -419,11 +432,10 @@ final class QueueSource implements RecordSource<Delivery> {
     settleByDefault(deliveries, Settler.RELEASE);
   }
 
-  /** Returns the records of a call that does not end. Requires the lock. */
-  void abandon(List<Delivery> deliveries, boolean counts) {
+  /** Keeps the jobs of a call from running in this client until it ends. Requires the lock. */
+  void markHung(List<Delivery> deliveries) {
     hung.addAll(deliveries);
     deliveries.forEach(delivery -> running.hung.add(delivery.job(config.queue())));
-    settleByDefault(deliveries, counts ? Settler.RETRY : Settler.ABANDON);
   }
 
   @Override
@@ -435,8 +447,8 @@ final class QueueSource implements RecordSource<Delivery> {
     }
   }
 
-  /** Settles the records that the application has not settled. */
-  private void settleByDefault(List<Delivery> deliveries, Settlement action) {
+  /** Settles the records that the application has not settled. Requires the lock. */
+  void settleByDefault(List<Delivery> deliveries, Settlement action) {
     for (Delivery delivery : deliveries) {
       settleByDefault(delivery, action);
     }
@@ -569,6 +581,9 @@ final class QueueSource implements RecordSource<Delivery> {
   private void releaseUntaken(Delivery delivery) {
     if (!isolation.holds(delivery)) {
       buffered.remove(delivery);
+    }
+    if (delivery.lane == Lane.UNAVAILABLE_ALONE) {
+      unavailable.remember(delivery, config.queue());
     }
     enqueue(delivery, Settler.RELEASE);
   }

@@ -89,7 +89,12 @@ public final class QueueWorkers<K, V> extends Workers<Delivery, QueueRecord<K, V
 
   @Override
   protected void abandon(List<Delivery> deliveries, boolean counts) {
-    session.source.abandon(deliveries, counts);
+    for (Call call : calls()) {
+      if (deliveries.contains(call.records.get(0))) {
+        session.source.markHung(call.records); // The rest of a split batch cannot be the cause.
+      }
+    }
+    session.source.settleByDefault(deliveries, counts ? Settler.RETRY : Settler.ABANDON);
   }
 
   @Override

@@ -9,7 +9,7 @@ import java.util.concurrent.TimeUnit;
 /**
  * Remembers the jobs that have found a dependency unavailable. They use no attempt, so the leader
  * delivers them again like any job that was released. Without this memory, their backoff would not
- * grow, and a batch's probe could not prefer a job that has not failed alone.
+ * grow, and those that have failed alone would keep failing the batches of the others.
  *
  * <p>Guarded by the session's lock.
  */
