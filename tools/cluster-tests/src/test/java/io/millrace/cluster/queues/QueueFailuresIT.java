@@ -125,7 +125,7 @@ class QueueFailuresIT extends ConsumerTestBase {
         batch -> {
           Map<Object, Exception> failures = new HashMap<>();
           for (var job : batch) {
-            if (job.record().offset() == 100) {
+            if (job.record().offset() == 250) {
               runs.incrementAndGet();
               failures.put(job, new IllegalStateException("bad"));
             } else if (job.record().offset() % 20 == 1 && failedOnce.add(job.record().offset())) {
@@ -137,9 +137,12 @@ class QueueFailuresIT extends ConsumerTestBase {
           }
         });
 
-    await().until(() -> counts().deadLettered() + counts().acked() == 200 || runs.get() > 3);
+    await().until(() -> counts().acked() == 200); // Retries have just succeeded.
+    produce(200, 100, 100);
+
+    await().until(() -> counts().deadLettered() + counts().acked() == 300 || runs.get() > 3);
     assertThat(runs).hasValue(3);
-    assertThat(counts()).extracting("acked", "deadLettered").containsExactly(199L, 1L);
+    assertThat(counts()).extracting("acked", "deadLettered").containsExactly(299L, 1L);
   }
 
   // Unavailable dependencies
