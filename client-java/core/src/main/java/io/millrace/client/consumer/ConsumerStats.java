@@ -16,7 +16,7 @@ package io.millrace.client.consumer;
  * @param maxUnacknowledged the peak of {@code unacknowledged} without the records that wait behind
  *     a retry; never above the prefetch limit
  * @param commits successful offset commits
- * @param outages how often an unavailable dependency has begun to hold back first attempts
+ * @param outages how often a call has found a dependency unavailable, when the one before had not
  */
 public record ConsumerStats(
     long handled,

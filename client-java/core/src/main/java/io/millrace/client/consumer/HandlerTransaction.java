@@ -17,9 +17,10 @@ public interface HandlerTransaction<K, V> {
    * a serde is thrown to the caller.
    *
    * <p>If the record can never be written, for example because it is too large, the consumed record
-   * gets the final action of the {@link FailurePolicy}. If its topic is missing, full or not
-   * permitted, the consumed record and the later ones with its key wait, and the subscription
-   * reports a {@linkplain GroupMember#problem problem}.
+   * and all others that the call has acknowledged get the final action of the {@link
+   * FailurePolicy}. If its topic is missing, full or not permitted, the consumed record and the
+   * later ones with its key wait, and the subscription reports a {@linkplain GroupMember#problem
+   * problem}.
    */
   void send(ProducerRecord<? super K, V> record);
 

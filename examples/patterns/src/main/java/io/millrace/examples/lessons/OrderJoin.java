@@ -59,16 +59,14 @@ public final class OrderJoin implements Example {
     }
 
     private void join(ConsumerRecord<String, Reply> reply, HandlerTransaction<String, String> tx) {
-      var other = waiting.get(reply.key());
-      if (other == null || other.topic().equals(reply.topic()) || !tx.ack(other)) {
-        waiting.put(reply.key(), reply);
-        return;
+      var earlier = waiting.put(reply.key(), reply);
+      // A repeated reply acknowledges the earlier one too, and waits in its place.
+      if (earlier != null && tx.ack(earlier) && !earlier.topic().equals(reply.topic())) {
+        boolean confirmed = reply.value() == Reply.YES && earlier.value() == Reply.YES;
+        tx.send(ProducerRecord.of(orders, reply.key(), confirmed ? "confirmed" : "rejected"));
+        tx.ack(reply);
+        waiting.remove(reply.key());
       }
-      String decision =
-          reply.value() == Reply.YES && other.value() == Reply.YES ? "confirmed" : "rejected";
-      tx.send(ProducerRecord.of(orders, reply.key(), decision));
-      tx.ack(reply);
-      waiting.remove(reply.key());
     }
 
     /** Includes every decision that any instance has committed before this call. */

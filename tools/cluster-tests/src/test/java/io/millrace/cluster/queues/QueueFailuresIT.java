@@ -208,7 +208,8 @@ class QueueFailuresIT extends ConsumerTestBase {
               }
             });
 
-    runUntil(member, () -> member.stats().outages() > 0 || counts().deadLettered() > 0);
+    runUntil(member, () -> calls.get() > 1_000 || counts().deadLettered() > 0);
+    assertThat(member.stats().outages()).isEqualTo(1);
     assertThat(counts().deadLettered()).isZero();
     int callsBefore = calls.get();
     runUntil(member, () -> calls.get() > callsBefore); // The open breaker lets calls through.

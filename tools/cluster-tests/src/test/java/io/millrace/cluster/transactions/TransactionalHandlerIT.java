@@ -7,6 +7,7 @@ import static org.awaitility.Awaitility.await;
 
 import io.micrometer.core.instrument.simple.SimpleMeterRegistry;
 import io.millrace.client.MillraceClient;
+import io.millrace.client.admin.TopicChange;
 import io.millrace.client.admin.TopicSpec;
 import io.millrace.client.consumer.AckMode;
 import io.millrace.client.consumer.ConsumerConfig;
@@ -320,6 +321,73 @@ class TransactionalHandlerIT {
 
     assertOutput(values);
     await().until(() -> next.stats().handled() == 1_000);
+  }
+
+  @Test
+  void callThatIsGivenUpTakesAlongWhatItHasAcknowledged() {
+    produce(List.of("a1", "a2"));
+    List<ConsumerRecord<String, String>> pair = new ArrayList<>();
+
+    var member =
+        subscribe(
+            config().ackMode(AckMode.MANUAL),
+            (record, tx) -> {
+              pair.add(record);
+              if (pair.size() == 2) {
+                pair.forEach(tx::ack);
+                tx.send(ProducerRecord.of(output, 7, "a", "no such partition"));
+              }
+            });
+
+    await().until(() -> member.stats().deadLetters() == 2);
+    assertThat(values(ConsumerConfig.deadLetterTopic(name, name))).containsExactly("a1", "a2");
+    assertThatThrownBy(() -> member.ack(pair.get(0)))
+        .hasMessageContaining("HandlerTransaction.ack");
+  }
+
+  @Test
+  void commitAndSeekWaitForTheResultsOfFinishedCalls() {
+    produce(List.of("a1", "a2", "a3"));
+    var member = subscribe(config(), this::copyAndSendToMissingTopic);
+    await().until(() -> member.problem().orElse("").contains("-missing"));
+    var partition = read(name).get(0).topicPartition();
+
+    assertThatThrownBy(() -> member.commit(Duration.ofMillis(200)))
+        .hasMessageContaining("not committed yet");
+    var seek = new Thread(() -> member.seek(partition, 3));
+    seek.start();
+    await().until(() -> seek.getState() == Thread.State.TIMED_WAITING || !seek.isAlive());
+    createTopic(name + "-missing", 1);
+    await().until(() -> !seek.isAlive());
+    member.commit(HOUR);
+
+    assertThat(values(output)).startsWith("a1", "a2");
+  }
+
+  /** The sends of this member would wait for space for 48 minutes. */
+  @Test
+  void fullTopicDoesNotHoldBackOtherKeys() {
+    String full = name + "-full";
+    client.admin().createTopic(TopicSpec.builder(full).maxPartitionBytes(1 << 20).build()).join();
+    try (var producer = client.producer(string(), string())) {
+      producer.send(ProducerRecord.of(full, "x".repeat(900_000))).join();
+    }
+    produce(List.of("a1", "b1"));
+
+    var member =
+        subscribe(
+            config().sessionTimeout(HOUR),
+            (record, tx) -> {
+              copy(record, tx);
+              if (record.key().equals("a")) {
+                tx.send(ProducerRecord.of(full, "a", "x".repeat(900_000)));
+              }
+            });
+
+    assertOutput(List.of("b1"));
+    await().until(() -> member.problem().orElse("").contains("PARTITION_FULL"));
+    client.admin().alterTopic(full, TopicChange.builder().maxPartitionBytes(0).build()).join();
+    assertOutput(List.of("a1", "b1"));
   }
 
   @Test

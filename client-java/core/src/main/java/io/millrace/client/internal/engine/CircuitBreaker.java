@@ -52,7 +52,7 @@ final class CircuitBreaker {
   }
 
   void refused(long now) {
-    refusalsInARow++;
+    counters.outages += refusalsInARow++ == 0 ? 1 : 0;
     lastRefusalNanos = now;
   }
 
@@ -63,7 +63,6 @@ final class CircuitBreaker {
       pausedUntilNanos = Math.max(pausedUntilNanos, now + retryAfterNanos);
     }
     if (outage.isEmpty() && holdsBack(now)) {
-      counters.outages++;
       outage = Optional.of(new Stall(now, "waiting for a dependency: " + failure.reason()));
     }
   }

@@ -161,10 +161,6 @@ public final class PendingRecord extends HeldRecord {
     return free;
   }
 
-  public void cancelCommit() {
-    committing = false;
-  }
-
   /** Returns whether the record is settled, or has an ack that waits for its transaction. */
   public boolean isAcknowledged() {
     return settled || committing;

@@ -114,7 +114,8 @@ final class BatchOutcomes {
       fail(batch, new ClientClosedException("the client is closed", outcome(batch)));
       return;
     }
-    if (!isRetriable(code) && !mayHaveOutdatedChecks(batch, code)) {
+    boolean full = code == ErrorCode.PARTITION_FULL || code == ErrorCode.DISK_FULL;
+    if (full ? sender.failsWhenFull : !isRetriable(code) && !mayHaveOutdatedChecks(batch, code)) {
       batch.maybeStored |= maybeStored;
       if (code == ErrorCode.PRODUCER_FENCED) {
         queue.producerFenced();

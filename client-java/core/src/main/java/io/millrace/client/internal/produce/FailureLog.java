@@ -3,6 +3,7 @@ package io.millrace.client.internal.produce;
 import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.millrace.client.consumer.FailureHeaders;
 import io.millrace.client.internal.ClientContext;
+import io.millrace.common.ErrorCode;
 import io.millrace.common.MillraceException;
 import java.util.HashMap;
 import java.util.Map;
@@ -45,10 +46,13 @@ final class FailureLog {
   }
 
   synchronized void add(String topic, int records, RuntimeException error) {
+    Object kind = error instanceof MillraceException e ? e.code() : error.getClass();
+    if (kind == ErrorCode.TRANSACTION_ABORTED) {
+      return; // The transaction throws its cause, and may be repeated.
+    }
     if (byKind.isEmpty()) {
       context.schedule(this::endWindow, WINDOW_NANOS);
     }
-    Object kind = error instanceof MillraceException e ? e.code() : error.getClass();
     Tally earlier = byKind.get(kind);
     var tally = new Tally(records + (earlier == null ? 0 : earlier.records), topic, error);
     byKind.put(kind, earlier == null ? tally.log() : tally);

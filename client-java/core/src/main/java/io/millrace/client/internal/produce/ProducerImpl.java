@@ -186,6 +186,11 @@ public final class ProducerImpl<K, V> implements Producer<K, V> {
     sender.flush();
   }
 
+  /** Has records fail at a full partition or disk, for a caller that can send others meanwhile. */
+  public void failWhenFull() {
+    sender.failsWhenFull = true;
+  }
+
   /** Makes later records part of a transaction. The caller must not send outside of one. */
   public void beginTransaction(TransactionRef transaction) {
     sender.beginTransaction(transaction);

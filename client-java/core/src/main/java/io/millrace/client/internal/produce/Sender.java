@@ -57,6 +57,9 @@ final class Sender implements Runnable {
   /** Set before {@link #finish} fails the remaining records, so that no new record slips in. */
   private volatile boolean finished;
 
+  /** Whether a batch fails at a full partition or disk, instead of waiting for space. */
+  volatile boolean failsWhenFull;
+
   /** The current or latest transaction. Null unless the producer is transactional. */
   private volatile @Nullable TransactionRef transaction;
 

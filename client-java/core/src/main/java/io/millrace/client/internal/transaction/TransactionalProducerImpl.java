@@ -56,6 +56,11 @@ public final class TransactionalProducerImpl<K, V> implements TransactionalProdu
     runTransaction(body::accept);
   }
 
+  /** See {@link ProducerImpl#failWhenFull}. */
+  public void failWhenFull() {
+    producer.failWhenFull();
+  }
+
   /** Like {@link #transact(Consumer)}, and acknowledges these records. */
   public void transact(TransactionAcks acks, Consumer<Transaction<K, V>> body) {
     runTransaction(

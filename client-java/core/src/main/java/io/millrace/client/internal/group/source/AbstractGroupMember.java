@@ -39,7 +39,8 @@ public abstract class AbstractGroupMember<K, V>
   final RecordDecoder<K, V> decoder;
   final FinalActions finalActions;
 
-  private final ClientContext context;
+  final ClientContext context;
+
   private final FailurePublisher publisher;
   private final StallMonitor monitor;
 
@@ -92,7 +93,7 @@ public abstract class AbstractGroupMember<K, V>
   }
 
   @Override
-  public final boolean ack(ConsumerRecord<?, ?> record) {
+  public boolean ack(ConsumerRecord<?, ?> record) {
     Checks.notNull("record", record);
     requireManualAcks(config);
     return lock.get(
@@ -141,7 +142,7 @@ public abstract class AbstractGroupMember<K, V>
   public final void seek(TopicPartition partition, long offset) {
     Checks.notNull("partition", partition);
     Checks.atLeast("offset", offset, 0);
-    lock.run(() -> session.seek(Map.of(partition, offset)));
+    lock.run(() -> seekTo(Map.of(partition, offset)));
   }
 
   @Override
@@ -153,8 +154,13 @@ public abstract class AbstractGroupMember<K, V>
     Map<TopicPartition, Long> offsets = new HashMap<>();
     Futures.await(lookup, "interrupted before the seek")
         .forEach((partition, found) -> offsets.put(partition, found.offset()));
-    lock.run(() -> session.seek(offsets));
+    lock.run(() -> seekTo(offsets));
     return Map.copyOf(offsets);
+  }
+
+  /** Called under the lock. */
+  void seekTo(Map<TopicPartition, Long> offsets) {
+    session.seek(offsets);
   }
 
   @Override

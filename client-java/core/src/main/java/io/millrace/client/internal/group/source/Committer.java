@@ -4,6 +4,7 @@ import static java.util.Objects.requireNonNull;
 
 import io.millrace.client.consumer.FailureKind;
 import io.millrace.client.errors.ProducerFencedException;
+import io.millrace.client.errors.RequestFailedException;
 import io.millrace.client.errors.TransactionUnknownException;
 import io.millrace.client.internal.engine.Failure;
 import io.millrace.client.internal.engine.Stall;
@@ -21,8 +22,11 @@ import io.millrace.client.internal.util.Ticks;
 import io.millrace.client.producer.Transaction;
 import io.millrace.common.ErrorCode;
 import io.millrace.common.MillraceException;
+import io.millrace.common.Outcome;
+import io.millrace.common.TopicPartition;
 import java.time.Duration;
 import java.util.ArrayList;
+import java.util.Collection;
 import java.util.Comparator;
 import java.util.HashSet;
 import java.util.List;
@@ -31,7 +35,10 @@ import java.util.PriorityQueue;
 import java.util.Queue;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.TimeUnit;
 import java.util.concurrent.locks.Condition;
+import java.util.function.Predicate;
+import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -49,8 +56,8 @@ import org.jspecify.annotations.Nullable;
  * anything else                                    The transaction is repeated after a backoff.
  * </pre>
  *
- * <p>In the worst case, a topic neither takes records nor rejects them. Each retry then holds back
- * the other results until its sends time out. Guarded by the session lock, unless stated otherwise.
+ * <p>In the worst case, a partition has no leader. Each retry then holds back the other results
+ * until its sends time out. Guarded by the session lock, unless stated otherwise.
  */
 final class Committer {
 
@@ -67,6 +74,7 @@ final class Committer {
   private final TransactionalProducerImpl<byte[], byte[]> producer;
   private final Runnable onSpace;
   private final Condition changed;
+  private final Condition finished;
   private final RateLimitedLog log;
 
   private final Queue<CallResult> ready =
@@ -75,6 +83,7 @@ final class Committer {
   /** The results that wait for a topic, or behind such a result. */
   private final List<CallResult> blocked = new ArrayList<>();
 
+  private List<CallResult> inTransaction = List.of();
   private final Set<String> blockedTopics = new HashSet<>();
   private final Set<OrderingKey> blockedKeys = new HashSet<>();
   private long unblockNanos = Ticks.NEVER;
@@ -83,6 +92,7 @@ final class Committer {
   private @Nullable Stall stall;
   private long bytes;
   private long nextSequence;
+  private int seeks;
 
   /**
    * @param onSpace called when {@link #waitingBytes} has fallen
@@ -98,7 +108,9 @@ final class Committer {
     this.producer = producer;
     this.onSpace = onSpace;
     this.changed = lock.newCondition();
+    this.finished = lock.newCondition();
     this.log = session.newLog();
+    producer.failWhenFull();
   }
 
   /** Takes over the result of a call that has succeeded. */
@@ -143,6 +155,57 @@ final class Committer {
     return bytes;
   }
 
+  /** Returns whether no call may start, because a seek waits for the results of earlier ones. */
+  boolean isSeeking() {
+    return seeks > 0;
+  }
+
+  /** Waits until the results of the calls that have ended so far are committed or dropped. */
+  void awaitResults(long timeoutMillis) {
+    long end = nextSequence;
+    awaitNone(result -> result.sequence < end, timeoutMillis);
+  }
+
+  /**
+   * Waits until these partitions have no uncommitted results, and starts no call meanwhile. A seek
+   * makes such results stale, and one that moves forward would keep their records from returning.
+   */
+  void prepareSeek(Set<TopicPartition> partitions, long timeoutMillis) {
+    Predicate<PendingRecord> sought = each -> partitions.contains(each.record().topicPartition());
+    seeks++;
+    try {
+      awaitNone(
+          result -> sought.test(result.record) || result.acks.stream().anyMatch(sought),
+          timeoutMillis);
+    } finally {
+      seeks--;
+      onSpace.run();
+    }
+  }
+
+  private void awaitNone(Predicate<CallResult> wanted, long timeoutMillis) {
+    boolean done =
+        lock.awaitUntil(
+            finished,
+            () ->
+                session.isStopped()
+                    || Stream.of(inTransaction, ready, blocked)
+                        .flatMap(Collection::stream)
+                        .noneMatch(wanted),
+            Ticks.now() + TimeUnit.MILLISECONDS.toNanos(timeoutMillis));
+    session.checkMayCommit();
+    if (!done) {
+      throw new RequestFailedException(
+          Thread.currentThread().isInterrupted()
+              ? ErrorCode.INTERRUPTED
+              : ErrorCode.REQUEST_TIMEOUT,
+          "the handler's results are not committed yet"
+              + stall().map(each -> "; " + each.reason()).orElse(""),
+          Outcome.UNKNOWN,
+          null);
+    }
+  }
+
   Optional<Stall> stall() {
     return Optional.ofNullable(stall);
   }
@@ -168,7 +231,7 @@ final class Committer {
    * Aborts a transaction that is still open. Called without the lock, once the session has stopped.
    */
   void close() {
-    lock.run(changed::signal);
+    lock.run(() -> List.of(changed, finished).forEach(Condition::signalAll));
     producer.close(ABORT_TIMEOUT);
   }
 
@@ -182,6 +245,8 @@ final class Committer {
       blockedKeys.clear();
     }
     List<CallResult> results = now < nextTransactionNanos ? List.of() : take();
+    inTransaction = results;
+    finished.signalAll(); // The previous transaction has ended.
     if (results.isEmpty() && !session.isStopped()) {
       if (ready.isEmpty()) {
         clearFailures();
@@ -334,17 +399,18 @@ final class Committer {
     return now + BACKOFF.nanos(failures++);
   }
 
+  /** Gives up the record of a call together with all that it has acknowledged, such as a pair. */
   private void giveUp(CallResult result, Throwable cause) {
-    result.acks.forEach(PendingRecord::cancelCommit);
-    PendingRecord record = result.record;
-    if (record.beginCommit()) {
+    if (result.record.beginCommit()) {
+      result.acks.add(result.record);
+    } else if (result.acks.isEmpty()) {
+      log.warn("dropping what the handler has sent for the acknowledged " + result.record, cause);
+    }
+    for (PendingRecord record : result.acks) {
       record.failures++;
       session.counters().failed++;
       finalActions.apply(record, new Failure(cause, FailureKind.PERMANENT), onSpace);
-    } else {
-      log.warn("dropping what the handler has sent for the acknowledged " + record, cause);
     }
-    result.acks.forEach(session::hold);
     bytes -= result.bytes;
     report(result, cause);
     onSpace.run();
@@ -355,6 +421,7 @@ final class Committer {
     MillraceException reason = aborted("a result of the handler is no longer valid");
     session.reclaimIfClaimed(result.record.partition(), reason);
     result.acks.forEach(ack -> session.reclaimIfClaimed(ack.partition(), reason));
+    session.acknowledge(result.acks); // They are stale, so this only counts and reports them.
     finish(result, reason);
     onSpace.run();
   }

@@ -60,7 +60,11 @@ final class FinalActions {
     String summary = Engine.describe(record, Math.max(1, record.failures));
     switch (config.failurePolicy().finalAction()) {
       case DEAD_LETTER -> deadLetter(record, failure, onDone);
-      case STOP -> session.fail(new IllegalStateException(summary, failure.cause()));
+      case STOP ->
+          session.fail(
+              new IllegalStateException(
+                  summary + ", and the final action is STOP: " + failure.reason(),
+                  failure.cause()));
       case DROP -> {
         drop(record, summary, failure.cause());
         onDone.run();

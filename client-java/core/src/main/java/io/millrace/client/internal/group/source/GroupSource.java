@@ -138,9 +138,11 @@ final class GroupSource implements RecordSource<PendingRecord> {
    * and each of the 100,000 small records that may be here already can gain a stack trace of 4 KB.
    */
   private boolean mayTake() {
+    if (session.isStopped() || (committer != null && committer.isSeeking())) {
+      return false;
+    }
     long results = committer == null ? 0 : committer.waitingBytes();
-    return !session.isStopped()
-        && finalActions.waitingBytes() + results <= config.prefetch().bytes() / 4;
+    return finalActions.waitingBytes() + results <= config.prefetch().bytes() / 4;
   }
 
   private long startNanos(Lane lane, int size) {

@@ -15,13 +15,16 @@ import io.millrace.client.internal.group.PendingRecord;
 import io.millrace.client.internal.produce.ProducerRecords;
 import io.millrace.client.internal.transaction.TransactionalProducerImpl;
 import io.millrace.client.internal.util.Checks;
+import io.millrace.client.internal.util.Deadline;
 import io.millrace.client.producer.ProducerConfig;
 import io.millrace.client.producer.ProducerRecord;
 import io.millrace.client.producer.RecordMetadata;
 import io.millrace.client.serialization.Serde;
 import io.millrace.client.serialization.Serdes;
+import io.millrace.common.TopicPartition;
 import java.time.Duration;
 import java.util.List;
+import java.util.Map;
 import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
 import java.util.stream.Stream;
@@ -129,6 +132,28 @@ public final class TransactionalSubscription<K, V> extends HandlerSubscription<K
     return Stream.concat(
             super.newThreads().stream(), Stream.of(workers.newThread("commit", committer::run)))
         .toList();
+  }
+
+  @Override
+  public boolean ack(ConsumerRecord<?, ?> record) {
+    throw new IllegalStateException(
+        "this ack would commit without what the handler has sent; use HandlerTransaction.ack");
+  }
+
+  @Override
+  public void commit(Duration timeout) {
+    Deadline deadline = Deadline.after(Checks.millis("timeout", timeout, 0));
+    lock.run(() -> committer.awaitResults(deadline.remainingMillis()));
+    super.commit(Duration.ofMillis(deadline.remainingMillis()));
+  }
+
+  /** A callback cannot wait, because its own thread completes the sends. */
+  @Override
+  void seekTo(Map<TopicPartition, Long> offsets) {
+    if (!context.callbacks().onCallbackThread()) {
+      committer.prepareSeek(offsets.keySet(), context.config().requestTimeoutMillis());
+    }
+    super.seekTo(offsets);
   }
 
   @Override
