@@ -52,7 +52,7 @@
   </build>
 
   <profiles>
-    <!-- -Dfuzz=frame, batch or kafka runs Jazzer. See docs/inside/testing.md. -->
+    <!-- -Dfuzz=frame, batch or kafka runs Jazzer. See docs/contributing/testing.md. -->
     <profile>
       <id>fuzz</id>
       <activation>

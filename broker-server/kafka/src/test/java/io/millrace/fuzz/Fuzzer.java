@@ -7,7 +7,7 @@ import java.nio.file.Path;
 import java.util.List;
 import java.util.concurrent.TimeUnit;
 
-/** The entry point for Jazzer. See docs/inside/testing.md. */
+/** The entry point for Jazzer. See docs/contributing/testing.md. */
 public final class Fuzzer {
 
   private static final ThreadMXBean THREADS = (ThreadMXBean) ManagementFactory.getThreadMXBean();

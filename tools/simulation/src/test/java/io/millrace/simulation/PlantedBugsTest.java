@@ -20,7 +20,7 @@ import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.MethodSource;
 
-/** Scores the simulation by the planted bugs that it catches; see docs/inside/testing.md. */
+/** Scores the simulation by the planted bugs that it catches; see docs/contributing/testing.md. */
 class PlantedBugsTest {
 
   /** A regular expression for the names of the bugs to score. */

@@ -17,7 +17,7 @@ import java.util.Map;
 
 /**
  * Runs three brokers and the common commands in one JVM, so that {@code bin/millrace} can record
- * which classes belong in its class-data archive. See {@code docs/inside/startup.md}.
+ * which classes belong in its class-data archive. See {@code docs/contributing/startup.md}.
  *
  * <p>The brokers use free loopback ports and keep their files in the working directory.
  */
