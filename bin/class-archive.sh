@@ -1,5 +1,6 @@
 # Finds or creates the class-data archive, which shortens the JVM's start: see
-# docs/contributing/startup.md. This is not a command. bin/millrace sources it, which saves a process.
+# docs/contributing/startup.md. This is not a command. bin/millrace sources it, which saves a
+# process.
 #
 # Reads MILLRACE_CDS, $words, $java, $runtime, $common, $lib, $jar and $classpath.
 # If there is an archive, sets $sharing to the JVM option that uses it.
