@@ -61,13 +61,22 @@
               <artifact>*:*</artifact>
               <excludes>
                 <exclude>com/google/protobuf/compiler/**</exclude>
+                <exclude>io/netty/buffer/search/**</exclude>
                 <exclude>io/netty/channel/embedded/**</exclude>
                 <exclude>io/netty/channel/group/**</exclude>
                 <exclude>io/netty/channel/local/**</exclude>
-                <exclude>io/netty/channel/socket/oio/**</exclude>
+                <exclude>io/netty/channel/oio/**</exclude>
                 <exclude>io/netty/channel/pool/**</exclude>
+                <exclude>io/netty/channel/socket/oio/**</exclude>
+                <exclude>io/netty/handler/address/**</exclude>
+                <exclude>io/netty/handler/codec/bytes/**</exclude>
+                <exclude>io/netty/handler/codec/json/**</exclude>
                 <exclude>io/netty/handler/codec/serialization/**</exclude>
+                <exclude>io/netty/handler/codec/string/**</exclude>
+                <exclude>io/netty/handler/flow/**</exclude>
+                <exclude>io/netty/handler/flush/**</exclude>
                 <exclude>io/netty/handler/ipfilter/**</exclude>
+                <exclude>io/netty/handler/logging/**</exclude>
                 <exclude>io/netty/handler/pcap/**</exclude>
                 <exclude>io/netty/handler/stream/**</exclude>
                 <exclude>io/netty/handler/timeout/**</exclude>

@@ -19,6 +19,7 @@ module io.millrace.client {
   exports io.millrace.client.producer;
   exports io.millrace.client.queue;
   exports io.millrace.client.serialization;
+  exports io.millrace.client.view;
   exports io.millrace.common;
 
   uses io.millrace.client.internal.shaded.com.ongres.stringprep.Profile;

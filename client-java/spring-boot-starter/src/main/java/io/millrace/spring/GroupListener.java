@@ -22,8 +22,8 @@ import java.lang.annotation.Target;
  * <p>A method that returns {@code void} is a {@link io.millrace.client.consumer.RecordHandler}, and
  * one that returns a {@code CompletionStage} is an {@link
  * io.millrace.client.consumer.AsyncRecordHandler}. Those describe the threading and the effect of
- * an exception. With a {@link io.millrace.client.consumer.HandlerTransaction} as its second
- * parameter, the method is a {@link io.millrace.client.consumer.TransactionalHandler}, whose
+ * an exception. With a {@link io.millrace.client.producer.HandlerTransaction} as its second
+ * parameter, the method is a {@link io.millrace.client.producer.TransactionalHandler}, whose
  * records are written like those of the injected producer. Any other signature fails the startup.
  * Strings may contain placeholders.
  */

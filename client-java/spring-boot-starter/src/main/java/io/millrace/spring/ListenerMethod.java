@@ -4,8 +4,8 @@ import static java.util.Objects.requireNonNull;
 import static org.springframework.core.annotation.AnnotatedElementUtils.hasAnnotation;
 
 import io.millrace.client.consumer.ConsumerRecord;
-import io.millrace.client.consumer.HandlerTransaction;
 import io.millrace.client.errors.PartialBatchException;
+import io.millrace.client.producer.HandlerTransaction;
 import io.millrace.client.queue.QueueRecord;
 import java.lang.reflect.AnnotatedElement;
 import java.lang.reflect.InvocationTargetException;

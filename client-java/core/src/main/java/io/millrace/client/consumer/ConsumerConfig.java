@@ -299,7 +299,7 @@ public record ConsumerConfig(
 
     /**
      * Sets the limits on buffered and unacknowledged records. Default: 1,000 records, or 10,000 for
-     * a {@link TransactionalHandler}.
+     * a transactional handler.
      */
     public Builder prefetch(Prefetch prefetch) {
       this.prefetch = prefetch;

@@ -30,8 +30,8 @@ public interface GroupMember extends AutoCloseable {
    * @param record the instance that this member delivered for the record's latest attempt
    * @return false if the record was already acknowledged or will be redelivered, for example
    *     because its partition was lost
-   * @throws IllegalStateException in any other acknowledgement mode, and with a {@link
-   *     TransactionalHandler}
+   * @throws IllegalStateException in any other acknowledgement mode, and with a transactional
+   *     handler
    */
   boolean ack(ConsumerRecord<?, ?> record);
 
@@ -61,8 +61,8 @@ public interface GroupMember extends AutoCloseable {
 
   /**
    * Continues from {@code offset} and commits it, even if it is below the committed offset. With a
-   * {@link TransactionalHandler}, it first waits until the partition's finished calls are
-   * committed, unless it runs in a callback. What a running call sends is discarded.
+   * transactional handler, it first waits until the partition's finished calls are committed,
+   * unless it runs in a callback. What a running call sends is discarded.
    *
    * @throws IllegalStateException if the partition is not assigned to this member
    */

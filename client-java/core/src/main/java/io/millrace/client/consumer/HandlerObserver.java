@@ -1,10 +1,6 @@
 package io.millrace.client.consumer;
 
-import io.millrace.client.producer.ProducerRecord;
-import io.millrace.client.producer.RecordMetadata;
 import java.util.List;
-import java.util.concurrent.CompletableFuture;
-import java.util.function.Function;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -49,15 +45,4 @@ public interface HandlerObserver {
    * the handler does not run, and the call fails as if the handler had thrown.
    */
   Measurement begin(Call call);
-
-  /**
-   * Surrounds a send of a {@link TransactionalHandler}, on the handler's thread. It must call
-   * {@code send} once, and may add headers to the record. The future completes without a value when
-   * the transaction has committed, and fails if the record is discarded.
-   */
-  default <K, V> CompletableFuture<RecordMetadata> observeSend(
-      ProducerRecord<K, V> record,
-      Function<ProducerRecord<K, V>, CompletableFuture<RecordMetadata>> send) {
-    return send.apply(record);
-  }
 }

@@ -2,8 +2,8 @@ package io.millrace.client.consumer;
 
 /**
  * A consumer group member that calls a {@link RecordHandler} on its own worker threads or on an
- * executor, or that calls an {@link AsyncRecordHandler}, a {@link BatchHandler} or a {@link
- * TransactionalHandler}.
+ * executor, or that calls an {@link AsyncRecordHandler}, a {@link BatchHandler} or a transactional
+ * handler.
  *
  * <pre>{@code
  * ConsumerConfig config = ConsumerConfig.builder("billing", "orders").workers(16).build();

@@ -3,12 +3,12 @@ package io.millrace.client.metrics;
 import static java.util.Objects.requireNonNullElse;
 
 import io.millrace.client.consumer.ConsumerRecord;
-import io.millrace.client.consumer.HandlerObserver;
 import io.millrace.client.internal.engine.Measurements;
 import io.millrace.client.internal.util.Checks;
 import io.millrace.client.producer.Producer;
 import io.millrace.client.producer.ProducerRecord;
 import io.millrace.client.producer.RecordMetadata;
+import io.millrace.client.producer.SendObserver;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.Function;
@@ -18,7 +18,7 @@ import java.util.function.Function;
  * Wrap a producer with {@link #producer}, and add this object to a subscription's configuration as
  * an observer. Results and exceptions pass through unchanged. Thread-safe.
  */
-public abstract class Instrumentation implements HandlerObserver {
+public abstract class Instrumentation implements SendObserver {
 
   /** The record to send, which may have gained headers, and the measurement of its send. */
   record Send<K, V>(ProducerRecord<K, V> record, Measurement measurement) {}

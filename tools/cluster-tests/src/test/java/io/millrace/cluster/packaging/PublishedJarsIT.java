@@ -6,6 +6,8 @@ import io.millrace.auth.CertificateAuthority;
 import io.millrace.embedded.ClusterFixture;
 import java.io.File;
 import java.io.IOException;
+import java.lang.module.ModuleDescriptor;
+import java.lang.module.ModuleFinder;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Path;
 import java.util.List;
@@ -32,6 +34,15 @@ class PublishedJarsIT {
         jar,
         "io.millrace.client",
         "module-info.class|(META-INF/services/)?io.millrace.(client|common).*");
+  }
+
+  @Test
+  void clientModuleExportsEveryPublicPackage() {
+    var module = ModuleFinder.of(Path.of(CLIENT_JAR)).findAll().iterator().next().descriptor();
+
+    assertThat(module.exports().stream().map(ModuleDescriptor.Exports::source))
+        .containsExactlyInAnyOrderElementsOf(
+            module.packages().stream().filter(name -> !name.contains(".internal")).toList());
   }
 
   /** Spring reads the spring.factories of every jar, so ours cannot hide another library's. */

@@ -7,7 +7,6 @@ import io.millrace.client.producer.RecordMetadata;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
-import org.jspecify.annotations.Nullable;
 
 /**
  * What one call of a transactional handler has sent and acknowledged. The call fills it, and then
@@ -17,9 +16,6 @@ final class CallResult {
 
   /** The approximate heap usage of a result, and of a send without its contents. */
   static final int OVERHEAD_BYTES = 200;
-
-  /** A send that has failed. */
-  record Rejection(String topic, Throwable cause) {}
 
   final PendingRecord record;
 
@@ -33,14 +29,11 @@ final class CallResult {
   /** Orders the results as their calls have ended. */
   long sequence;
 
-  /** Tells the observers of the sends whether those have committed. Null without observers. */
-  @Nullable CompletableFuture<RecordMetadata> outcome;
+  /** Tells the observers of the sends whether those have committed. */
+  final CompletableFuture<RecordMetadata> outcome = new CompletableFuture<>();
 
   /** Whether the result gets a transaction of its own, to show whose send is invalid. */
   boolean runsAlone;
-
-  /** Why this result has made its latest transaction abort, or null. */
-  volatile @Nullable Rejection rejection;
 
   CallResult(PendingRecord record, ConsumerRecord<?, ?> delivered) {
     this.record = record;

@@ -12,7 +12,6 @@ import io.millrace.client.internal.group.GroupErrors;
 import io.millrace.client.internal.group.GroupSession;
 import io.millrace.client.internal.group.PendingRecord;
 import io.millrace.client.internal.group.TransactionAcks;
-import io.millrace.client.internal.group.source.CallResult.Rejection;
 import io.millrace.client.internal.transaction.TransactionalProducerImpl;
 import io.millrace.client.internal.util.Backoff;
 import io.millrace.client.internal.util.Futures;
@@ -30,11 +29,12 @@ import java.util.Collection;
 import java.util.Comparator;
 import java.util.HashSet;
 import java.util.List;
+import java.util.Map;
 import java.util.Optional;
 import java.util.PriorityQueue;
 import java.util.Queue;
 import java.util.Set;
-import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.locks.Condition;
 import java.util.function.Predicate;
@@ -67,6 +67,9 @@ final class Committer {
   private static final long MAX_TRANSACTION_BYTES = 4 << 20;
 
   private static final Duration ABORT_TIMEOUT = Duration.ofSeconds(2);
+
+  /** A send that has made its transaction abort. */
+  private record Rejection(String topic, Throwable cause) {}
 
   private final GroupSession session;
   private final SessionLock lock;
@@ -300,10 +303,12 @@ final class Committer {
   private void commit(List<CallResult> results) {
     var acks = new TransactionAcks(session);
     lock.run(() -> results.forEach(result -> result.acks.forEach(acks::addPending)));
+    Map<CallResult, Rejection> rejections = new ConcurrentHashMap<>();
     try {
-      producer.transact(acks, transaction -> results.forEach(each -> send(each, transaction)));
+      producer.transact(
+          acks, transaction -> results.forEach(each -> send(each, transaction, rejections)));
     } catch (MillraceException | IllegalArgumentException e) {
-      lock.run(() -> failed(results, e));
+      lock.run(() -> failed(results, rejections, e));
       return;
     }
     lock.run(
@@ -314,8 +319,10 @@ final class Committer {
         });
   }
 
-  private static void send(CallResult result, Transaction<byte[], byte[]> transaction) {
-    result.rejection = null;
+  private static void send(
+      CallResult result,
+      Transaction<byte[], byte[]> transaction,
+      Map<CallResult, Rejection> rejections) {
     for (var record : result.sends) {
       try {
         transaction
@@ -323,11 +330,11 @@ final class Committer {
             .whenComplete(
                 (stored, error) -> {
                   if (error != null && Futures.codeOf(error) != ErrorCode.TRANSACTION_ABORTED) {
-                    result.rejection = new Rejection(record.topic(), Futures.unwrap(error));
+                    rejections.put(result, new Rejection(record.topic(), Futures.unwrap(error)));
                   }
                 });
       } catch (IllegalArgumentException e) {
-        result.rejection = new Rejection(record.topic(), e);
+        rejections.put(result, new Rejection(record.topic(), e));
         throw e;
       }
     }
@@ -340,7 +347,8 @@ final class Committer {
     }
   }
 
-  private void failed(List<CallResult> results, RuntimeException error) {
+  private void failed(
+      List<CallResult> results, Map<CallResult, Rejection> rejections, RuntimeException error) {
     if (session.isStopped()) {
       return;
     }
@@ -352,7 +360,7 @@ final class Committer {
     List<CallResult> again = new ArrayList<>(results);
     boolean explained = false;
     for (CallResult result : results) {
-      Rejection rejection = result.rejection;
+      Rejection rejection = rejections.get(result);
       explained |= rejection != null;
       if (rejection == null) {
         continue;
@@ -437,11 +445,13 @@ final class Committer {
   }
 
   private void report(CallResult result, @Nullable Throwable failure) {
-    CompletableFuture<?> outcome = result.outcome;
-    if (outcome != null && failure == null) {
-      lock.defer(() -> outcome.complete(null));
-    } else if (outcome != null) {
-      lock.defer(() -> outcome.completeExceptionally(failure));
+    if (result.outcome.getNumberOfDependents() == 0) {
+      return; // Nothing observes the sends.
+    }
+    if (failure == null) {
+      lock.defer(() -> result.outcome.complete(null));
+    } else {
+      lock.defer(() -> result.outcome.completeExceptionally(failure));
     }
   }
 

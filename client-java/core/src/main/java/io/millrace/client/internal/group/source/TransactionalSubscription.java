@@ -4,8 +4,6 @@ import io.millrace.client.consumer.AckMode;
 import io.millrace.client.consumer.ConsumerConfig;
 import io.millrace.client.consumer.ConsumerRecord;
 import io.millrace.client.consumer.HandlerObserver;
-import io.millrace.client.consumer.HandlerTransaction;
-import io.millrace.client.consumer.TransactionalHandler;
 import io.millrace.client.internal.ClientContext;
 import io.millrace.client.internal.engine.Handler;
 import io.millrace.client.internal.engine.RecordDecoder;
@@ -16,9 +14,12 @@ import io.millrace.client.internal.produce.ProducerRecords;
 import io.millrace.client.internal.transaction.TransactionalProducerImpl;
 import io.millrace.client.internal.util.Checks;
 import io.millrace.client.internal.util.Deadline;
+import io.millrace.client.producer.HandlerTransaction;
 import io.millrace.client.producer.ProducerConfig;
 import io.millrace.client.producer.ProducerRecord;
 import io.millrace.client.producer.RecordMetadata;
+import io.millrace.client.producer.SendObserver;
+import io.millrace.client.producer.TransactionalHandler;
 import io.millrace.client.serialization.Serde;
 import io.millrace.client.serialization.Serdes;
 import io.millrace.common.TopicPartition;
@@ -194,26 +195,18 @@ public final class TransactionalSubscription<K, V> extends HandlerSubscription<K
     public synchronized void send(ProducerRecord<? super A, B> record) {
       checkNotSealed();
       Checks.notNull("record", record);
-      if (config.observers().isEmpty()) {
-        add((ProducerRecord<A, B>) record);
-      } else {
-        var unused = observe((ProducerRecord<A, B>) record, config.observers().size());
-      }
+      var unused = observe((ProducerRecord<A, B>) record, config.observers().size());
     }
 
     /** Adds a record inside the first observers, of which the last is the outermost. */
     private CompletableFuture<RecordMetadata> observe(ProducerRecord<A, B> record, int observers) {
-      if (observers > 0) {
-        return config
-            .observers()
-            .get(observers - 1)
-            .observeSend(record, observed -> observe(observed, observers - 1));
+      if (observers == 0) {
+        add(record);
+        return result.outcome;
       }
-      add(record);
-      if (result.outcome == null) {
-        result.outcome = new CompletableFuture<>();
-      }
-      return result.outcome;
+      return config.observers().get(observers - 1) instanceof SendObserver observer
+          ? observer.observeSend(record, observed -> observe(observed, observers - 1))
+          : observe(record, observers - 1);
     }
 
     private void add(ProducerRecord<A, B> record) {

@@ -1,6 +1,10 @@
-package io.millrace.client.consumer;
+package io.millrace.client.producer;
 
-import io.millrace.client.producer.ProducerRecord;
+import io.millrace.client.consumer.AckMode;
+import io.millrace.client.consumer.ConsumerRecord;
+import io.millrace.client.consumer.FailurePolicy;
+import io.millrace.client.consumer.GroupMember;
+import io.millrace.client.consumer.Prefetch;
 
 /**
  * What one call of a {@link TransactionalHandler} does. All of it takes effect after the call has

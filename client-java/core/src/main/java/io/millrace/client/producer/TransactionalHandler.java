@@ -1,4 +1,10 @@
-package io.millrace.client.consumer;
+package io.millrace.client.producer;
+
+import io.millrace.client.consumer.AckMode;
+import io.millrace.client.consumer.ConsumerRecord;
+import io.millrace.client.consumer.FailurePolicy;
+import io.millrace.client.consumer.RecordHandler;
+import io.millrace.client.consumer.Subscription;
 
 /**
  * Processes the records of a {@link Subscription} so that what it sends and its acks commit
