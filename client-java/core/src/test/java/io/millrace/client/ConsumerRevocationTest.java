@@ -95,6 +95,56 @@ class ConsumerRevocationTest extends ConsumerFixture {
   }
 
   @Test
+  void pollLoopMayCloseWithinTheNotice() {
+    var listener =
+        new Sink() {
+          @Override
+          public void onRevoked(TopicPartition partition) {
+            super.onRevoked(partition);
+            member.close(HOUR);
+          }
+        };
+    var first = client.consumer(manual("t", listener));
+    member = first;
+    while (first.assignment().size() < 6) {
+      first.poll(Duration.ofMillis(10));
+    }
+
+    var second = other().subscribe(config("t").build(), this::see);
+    while (noticeThreads.isEmpty()) {
+      first.poll(Duration.ofMillis(10));
+    }
+
+    assertThat(noticeThreads).hasSize(6).containsOnly(Thread.currentThread());
+    await().until(() -> second.assignment().size() == 6);
+  }
+
+  @Test
+  void noRecordPrecedesTheEndOfOnAssigned() {
+    produce("one", 0, 0, 5);
+    var consumer = new CompletableFuture<GroupMember>();
+    var loaded = new CompletableFuture<Void>();
+    var listener =
+        new RebalanceListener() {
+          @Override
+          public void onAssigned(TopicPartition partition, long offset) {
+            loaded.join();
+            consumer.join().seek(partition, 4);
+          }
+        };
+    var polled = client.consumer(config("one").rebalanceListener(listener).build());
+    consumer.complete(polled);
+    try {
+      await().until(() -> !polled.assignment().isEmpty());
+      assertThat(polled.poll(Duration.ofMillis(200))).isEmpty();
+    } finally {
+      loaded.complete(null);
+    }
+
+    assertThat(poll(polled)).extracting(ConsumerRecord::offset).containsExactly(4L);
+  }
+
+  @Test
   void noticeWaitsForARunningHandler() throws Exception {
     produce("one", 0, 0, 1);
     var inHandler = new CountDownLatch(1);

@@ -61,8 +61,8 @@ public interface GroupMember extends AutoCloseable {
 
   /**
    * Continues from {@code offset} and commits it, even if it is below the committed offset. With a
-   * transactional handler, it first waits until the partition's finished calls are committed,
-   * unless it runs in a callback. What a running call sends is discarded.
+   * transactional handler, the partition starts no further call, and moves once the calls that have
+   * begun are committed. This method does not wait for that; {@link #commit} does.
    *
    * @throws IllegalStateException if the partition is not assigned to this member
    */

@@ -11,7 +11,10 @@ import io.millrace.common.TopicPartition;
  */
 public interface RebalanceListener {
 
-  /** Called when the member has claimed a partition and will consume it from {@code offset}. */
+  /**
+   * Called when the member has claimed a partition and will consume it from {@code offset}. No
+   * record of the partition is delivered before this returns, so it may load state or seek.
+   */
   default void onAssigned(TopicPartition partition, long offset) {}
 
   /**

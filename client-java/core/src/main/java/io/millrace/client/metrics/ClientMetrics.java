@@ -125,7 +125,7 @@ public final class ClientMetrics extends Instrumentation implements AutoCloseabl
     counter(owner, "dropped.records", "Records discarded after a failure", ConsumerStats::dropped);
     counter(owner, "lost.records", "Records deleted before processing", ConsumerStats::recordsLost);
     counter(owner, "commits", "Successful offset commits", ConsumerStats::commits);
-    counter(owner, "outages", "Runs of calls without a dependency", ConsumerStats::outages);
+    counter(owner, "outages", "Outages of a dependency", ConsumerStats::outages);
     memberMeters.add(
         Gauge.builder(
                 PREFIX + "unacknowledged.records", () -> sum(owner, ConsumerStats::unacknowledged))

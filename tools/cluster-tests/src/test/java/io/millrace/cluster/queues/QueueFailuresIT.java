@@ -77,6 +77,30 @@ class QueueFailuresIT extends ConsumerTestBase {
     await().until(() -> counts().acked() == 11 && workers.problem().isEmpty());
   }
 
+  @Test
+  void jobThatIsGivenBackDoesNotRunAgainBeforeItsCallHasEnded() throws Exception {
+    create(1, 1, spec(100));
+    var finish = new CompletableFuture<Void>();
+    var runs = new AtomicInteger();
+    client.subscribeQueue(
+        queueConfig().workers(4).build(),
+        job -> {
+          if (job.record().offset() == 0 && runs.incrementAndGet() == 1) {
+            job.retry(Duration.ZERO).join();
+            produce(1, 10, 10);
+            finish.join();
+          }
+        });
+    try {
+      await().until(() -> counts().acked() >= 10);
+      assertThat(runs).hasValue(1);
+    } finally {
+      finish.complete(null);
+    }
+
+    await().until(() -> counts().acked() == 11);
+  }
+
   /** The batch is split, and its first half hangs. */
   @Test
   @Tag("faults")

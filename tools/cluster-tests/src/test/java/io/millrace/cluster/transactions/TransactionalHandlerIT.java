@@ -16,6 +16,7 @@ import io.millrace.client.consumer.FailureHeaders;
 import io.millrace.client.consumer.FailurePolicy;
 import io.millrace.client.consumer.Prefetch;
 import io.millrace.client.consumer.Subscription;
+import io.millrace.client.errors.PermanentFailureException;
 import io.millrace.client.errors.ProducerFencedException;
 import io.millrace.client.metrics.ClientMetrics;
 import io.millrace.client.producer.HandlerTransaction;
@@ -34,11 +35,16 @@ import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.stream.IntStream;
+import java.util.stream.Stream;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.EnumSource;
+import org.junit.jupiter.params.provider.ValueSource;
 
 /** A handler whose sends and acks commit together, on three brokers. */
 class TransactionalHandlerIT {
@@ -346,22 +352,137 @@ class TransactionalHandlerIT {
   }
 
   @Test
-  void commitAndSeekWaitForTheResultsOfFinishedCalls() {
+  void seekAndCommitFollowTheResultsOfEarlierCalls() {
     produce(List.of("a1", "a2", "a3"));
     var member = subscribe(config(), this::copyAndSendToMissingTopic);
-    await().until(() -> member.problem().orElse("").contains("-missing"));
+    await().until(() -> member.health().contains("2 records wait"));
     var partition = read(name).get(0).topicPartition();
 
-    assertThatThrownBy(() -> member.commit(Duration.ofMillis(200)))
-        .hasMessageContaining("not committed yet");
-    var seek = new Thread(() -> member.seek(partition, 3));
-    seek.start();
-    await().until(() -> seek.getState() == Thread.State.TIMED_WAITING || !seek.isAlive());
-    createTopic(name + "-missing", 1);
-    await().until(() -> !seek.isAlive());
-    member.commit(HOUR);
+    member.seek(partition, 4);
+    produce(List.of("a4", "a5"));
 
-    assertThat(values(output)).startsWith("a1", "a2");
+    assertThatThrownBy(() -> member.commit(Duration.ofMillis(200)))
+        .hasMessageContainingAll("not committed yet", "-missing");
+    assertThat(member.assignment()).contains(partition);
+    createTopic(name + "-missing", 1);
+    member.commit(HOUR);
+    assertThat(values(output)).startsWith("a1", "a2", "a3");
+    assertOutput(List.of("a1", "a2", "a3", "a5"));
+  }
+
+  private static List<String> ofOneKey(int from, int to) {
+    return IntStream.range(from, to).mapToObj(i -> "a" + i).toList();
+  }
+
+  /** Who seeks while the call for offset 10 runs. */
+  enum Seeker {
+    HANDLER,
+    CALLBACK,
+    HANDLER_THAT_THEN_CLOSES
+  }
+
+  @ParameterizedTest
+  @EnumSource
+  void seekKeepsTheResultsOfAllCallsThatHaveBegun(Seeker seeker) throws Exception {
+    produce(ofOneKey(0, 30));
+    var member = new CompletableFuture<Subscription>();
+    var producer = client.producer(string(), string());
+
+    member.complete(
+        subscribe(
+            config(),
+            (record, tx) -> {
+              copy(record, tx);
+              Runnable seek = () -> member.join().seek(record.topicPartition(), 25);
+              if (record.offset() == 10 && seeker == Seeker.CALLBACK) {
+                var sought = new CountDownLatch(1);
+                producer
+                    .send(ProducerRecord.of(name, record.partition(), "a", "a30"))
+                    .thenRun(seek)
+                    .thenRun(sought::countDown);
+                sought.await();
+              } else if (record.offset() == 10) {
+                producer.send(ProducerRecord.of(name, record.partition(), "a", "a30"));
+                seek.run();
+                if (seeker == Seeker.HANDLER_THAT_THEN_CLOSES) {
+                  member.join().close(HOUR);
+                }
+              }
+            }));
+    if (seeker == Seeker.HANDLER_THAT_THEN_CLOSES) {
+      member.join().awaitTermination();
+      subscribe(config(), this::copy);
+    }
+
+    assertOutput(Stream.concat(ofOneKey(0, 11).stream(), ofOneKey(25, 31).stream()).toList());
+  }
+
+  @Test
+  void seekBackwardsRepeatsTheRecords() {
+    produce(List.of("a1", "a2"));
+    var member = subscribe(config(), this::copy);
+    assertOutput(List.of("a1", "a2"));
+
+    member.seek(read(name).get(0).topicPartition(), 1);
+
+    assertOutput(List.of("a1", "a2", "a2"));
+  }
+
+  @Test
+  void stopCommitsTheResultsBeforeTheBadRecord() {
+    produce(ofOneKey(0, 30));
+
+    var member =
+        subscribe(
+            config()
+                .failurePolicy(
+                    FailurePolicy.builder().finalAction(FailurePolicy.Action.STOP).build()),
+            (record, tx) -> {
+              if (record.offset() == 20) {
+                throw new PermanentFailureException("bad");
+              }
+              copy(record, tx);
+            });
+
+    assertThatThrownBy(member::awaitTermination).hasMessageContaining("STOP");
+    assertThat(values(output)).isEqualTo(ofOneKey(0, 20));
+  }
+
+  /** The only replica of a partition goes down after the handler has got its record. */
+  @ParameterizedTest
+  @ValueSource(booleans = {true, false})
+  @Tag("faults")
+  void partitionWithoutALeaderHoldsBackOnlyTheResultsThatNeedIt(boolean isInput) throws Exception {
+    String fragile = name + "-fragile";
+    client.admin().createTopic(TopicSpec.of(fragile, 3, 1)).join();
+    int partition = cluster.leaderOf(fragile, 0) == cluster.coordinator() ? 1 : 0;
+    int broker = cluster.leaderOf(fragile, partition);
+    var stopped = new CountDownLatch(1);
+    var member =
+        subscribe(
+            isInput ? ConsumerConfig.builder(name, name, fragile) : config(),
+            (record, tx) -> {
+              copy(record, tx);
+              if (record.key().equals("a")) {
+                cluster.stop(broker);
+                stopped.countDown();
+                if (!isInput) {
+                  tx.send(ProducerRecord.of(fragile, partition, "a", "a1"));
+                }
+              }
+            });
+    try (var producer = client.producer(string(), string())) {
+      producer.send(ProducerRecord.of(isInput ? fragile : name, partition, "a", "a1"));
+    }
+    stopped.await();
+    try {
+      produce(List.of("b1"));
+      await().until(() -> member.stats().handled() == 1);
+      assertThat(member.health()).contains("-fragile");
+    } finally {
+      cluster.start(broker);
+    }
+    assertOutput(List.of("a1", "b1"));
   }
 
   /** The sends of this member would wait for space for 48 minutes. */

@@ -148,7 +148,7 @@ public final class Engine<T extends HeldRecord> {
     breaker.responded();
   }
 
-  /** Notes an attempt that has failed without an exception. The caller stores that. */
+  /** Charges a failed attempt to the retry budget. The caller stores the failure. */
   public void attemptFailed(T record) {
     budget.failed(record, Lane.RETRY, clock.getAsLong());
   }
@@ -217,8 +217,8 @@ public final class Engine<T extends HeldRecord> {
 
   private void awaitDependency(Failure first, Map<T, Failure> failures, List<T> batch) {
     long now = clock.getAsLong();
-    breaker.recordsWait(first, now);
-    failures.values().forEach(failure -> breaker.recordsWait(failure, now));
+    (failures.isEmpty() ? List.of(first) : failures.values())
+        .forEach(failure -> breaker.recordsWait(failure, now));
     failures.keySet().forEach(record -> budget.failed(record, Lane.UNAVAILABLE_ALONE, now));
     List<T> waiting = new ArrayList<>(failures.keySet());
     List<T> untried = new ArrayList<>();

@@ -2,6 +2,7 @@ package io.millrace.client.internal.engine;
 
 import io.millrace.client.consumer.ConsumerRecord;
 import io.millrace.client.internal.util.Checks;
+import io.millrace.client.internal.util.Copies;
 import io.millrace.client.internal.util.OnlyReads;
 import io.millrace.client.internal.util.TextHeaders;
 import io.millrace.client.serialization.JsonSerde;
@@ -35,9 +36,9 @@ public record RecordDecoder<K, V>(Serde<K> keySerde, Serde<V> valueSerde) {
       throws IOException {
     return deserialize(
         stored,
-        onlyReads(keySerde) ? stored.key() : copy(stored.key()),
-        onlyReads(valueSerde) ? stored.value() : copy(stored.value()),
-        copy(stored.storedHeaders()),
+        onlyReads(keySerde) ? stored.key() : Copies.copyOf(stored.key()),
+        onlyReads(valueSerde) ? stored.value() : Copies.copyOf(stored.value()),
+        Copies.copyOf(stored.storedHeaders()),
         attempt);
   }
 
@@ -82,15 +83,5 @@ public record RecordDecoder<K, V>(Serde<K> keySerde, Serde<V> valueSerde) {
     } catch (UncheckedIOException e) {
       throw e.getCause();
     }
-  }
-
-  private static List<Header> copy(List<Header> headers) {
-    return headers.isEmpty()
-        ? List.of()
-        : headers.stream().map(header -> new Header(header.key(), copy(header.value()))).toList();
-  }
-
-  private static byte @Nullable [] copy(byte @Nullable [] bytes) {
-    return bytes == null ? null : bytes.clone();
   }
 }

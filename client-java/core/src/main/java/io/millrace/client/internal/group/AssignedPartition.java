@@ -35,6 +35,10 @@ import org.jspecify.annotations.Nullable;
  *       +-------------------------+---------------------+-- fenced, deleted, seek -+
  * </pre>
  *
+ * <p>With a transactional handler, a seek waits for the records in flight, because closing the
+ * instance would discard their results. The partition delivers nothing meanwhile. If it is revoked
+ * too, its release follows the seek.
+ *
  * <p>Guarded by the session lock.
  */
 public final class AssignedPartition implements Fetcher.Filter {
@@ -94,6 +98,9 @@ public final class AssignedPartition implements Fetcher.Filter {
   /** The instance before a seek. Its commit in flight must finish before this one commits. */
   @Nullable AssignedPartition predecessor;
 
+  /** The offset of a seek that waits for the records in flight, or -1. */
+  long seekOffset = -1;
+
   /** Whether the next commit replaces the stored progress instead of adding to it. */
   boolean rewind;
 
@@ -127,6 +134,9 @@ public final class AssignedPartition implements Fetcher.Filter {
   /** Whether the rebalance listener has been told of the assignment. */
   boolean announced;
 
+  /** Whether the first records wait for the listener's {@code onAssigned}. */
+  boolean awaitsAnnouncement;
+
   /** Whether the release waits for the listener's {@code onRevoked}. */
   boolean awaitsNotice;
 
@@ -156,8 +166,18 @@ public final class AssignedPartition implements Fetcher.Filter {
     return session;
   }
 
-  public boolean isActive() {
+  /** Returns whether the partition belongs to the member's assignment. */
+  public boolean isAssigned() {
     return state == State.ACTIVE;
+  }
+
+  /** Returns whether the partition's records may start. */
+  public boolean isActive() {
+    return isAssigned() && !isSeeking();
+  }
+
+  boolean isSeeking() {
+    return seekOffset >= 0;
   }
 
   public boolean isOutOfCredit() {
@@ -187,7 +207,7 @@ public final class AssignedPartition implements Fetcher.Filter {
   }
 
   boolean hasUncommittedAcks() {
-    return committedVersion < acknowledgedVersion;
+    return committedVersion < acknowledgedVersion || isSeeking();
   }
 
   /** Builds a commit of the given progress under this claim. */
@@ -217,7 +237,7 @@ public final class AssignedPartition implements Fetcher.Filter {
   /** Decides whether the fetcher delivers a record, and opens its offset if it does. */
   @Override
   public Fetcher.Verdict check(RecordView record) {
-    if (!isActive() || paused) {
+    if (!isActive() || paused || awaitsAnnouncement) {
       return Fetcher.Verdict.PAUSE;
     }
     if (record.offset() < progress().position() || progress().isInherited(record.offset())) {
@@ -277,7 +297,10 @@ public final class AssignedPartition implements Fetcher.Filter {
     String text =
         switch (state) {
           case CLAIMING -> name + ": claiming with epoch " + assignment.claimEpoch();
-          case ACTIVE -> fetch().health() + "; " + progress + (paused ? "; paused" : "");
+          case ACTIVE ->
+              isSeeking()
+                  ? name + ": seeking after " + pendingRecords + " records in flight"
+                  : fetch().health() + "; " + progress + (paused ? "; paused" : "");
           case RELEASING, CLOSED ->
               name
                   + ": releasing, "

@@ -53,6 +53,9 @@ final class Commits {
 
   /** Arranges for the partition's new progress to be committed. */
   void onProgress(AssignedPartition partition) {
+    if (partition.isSeeking()) {
+      session.fetcher().wakeup(); // The seek may have waited for this record.
+    }
     Duration interval = session.config.commitInterval(session.partitions.size());
     if (partition.state == State.RELEASING || interval.isZero()) {
       flush();
@@ -92,7 +95,8 @@ final class Commits {
       boolean release =
           partition.state == State.RELEASING
               && partition.pendingRecords == 0
-              && !partition.awaitsNotice;
+              && !partition.awaitsNotice
+              && !partition.isSeeking();
       if (release || partition.committedVersion != partition.progress().version()) {
         CommitCall call = new CommitCall(partition, Snapshot.of(partition, release), 0);
         partition.request = call;

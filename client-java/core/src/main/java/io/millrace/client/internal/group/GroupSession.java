@@ -219,7 +219,18 @@ public final class GroupSession implements Session {
       partition.announced = true;
       long offset = partition.progress().position();
       LOG.info("Group {}: consuming {} from offset {}", config.group(), partition, offset);
-      notifyListener(listener -> listener.onAssigned(partition.name, offset));
+      partition.awaitsAnnouncement = revocations.hearsAssignments;
+      revocations.queue(
+          () -> config.rebalanceListener().onAssigned(partition.name, offset),
+          () -> onAnnounced(partition.name));
+    }
+  }
+
+  private void onAnnounced(TopicPartition name) {
+    AssignedPartition current = partitions.get(name); // The listener may have sought.
+    if (current != null) {
+      current.awaitsAnnouncement = false;
+      fetcher.wakeup();
     }
   }
 
@@ -240,11 +251,13 @@ public final class GroupSession implements Session {
 
   /** Stops delivery. The final commit follows when the records in flight have finished. */
   private void beginRelease(AssignedPartition partition) {
-    if (partition.isActive()) {
+    if (partition.isAssigned()) {
       partition.state = State.RELEASING;
       partition.fetch().remove();
       withdraw(partition);
-      revocations.add(partition);
+      if (!partition.isSeeking()) {
+        revocations.add(partition);
+      }
       commits.flush();
     } else if (partition.state == State.CLAIMING) {
       // A claim in flight may still be granted, and must then be released.
@@ -306,6 +319,7 @@ public final class GroupSession implements Session {
     var next = new AssignedPartition(closed.assignment, this);
     next.paused = closed.paused;
     next.announced = closed.announced;
+    next.awaitsAnnouncement = closed.awaitsAnnouncement;
     partitions.put(next.name, next);
     return next;
   }
@@ -403,7 +417,12 @@ public final class GroupSession implements Session {
     lock.run(
         () -> {
           accept(fetched);
-          List.copyOf(partitions.values()).forEach(this::checkFetchState);
+          for (AssignedPartition partition : List.copyOf(partitions.values())) {
+            if (partition.isSeeking() && partition.onlyAwaitsAcks()) {
+              finishSeek(partition);
+            }
+            checkFetchState(partition);
+          }
         });
   }
 
@@ -450,7 +469,10 @@ public final class GroupSession implements Session {
     }
     partition.gapLimitReached &= !partition.progress().mayTake();
     Fetcher.Status status = partition.fetch().status();
-    if (status.paused() && !partition.gapLimitReached && !partition.paused) {
+    if (status.paused()
+        && !partition.gapLimitReached
+        && !partition.paused
+        && !partition.awaitsAnnouncement) {
       partition.fetch().resume();
     }
     partition.outOfCredit = status.outOfCredit() || partition.gapLimitReached;
@@ -578,8 +600,8 @@ public final class GroupSession implements Session {
    * Like {@link #awaitAcks}, for a transactional handler. Does nothing if the record has its ack.
    */
   public void hold(PendingRecord record) {
-    if (record.hold()) {
-      revocations.check();
+    if (record.hold() && !record.partition().isActive()) {
+      fetcher.wakeup(); // A notice or a seek may have waited for this call.
     }
   }
 
@@ -598,14 +620,14 @@ public final class GroupSession implements Session {
 
   public Set<TopicPartition> assignment() {
     Set<TopicPartition> active = new LinkedHashSet<>(partitions.keySet());
-    active.removeIf(name -> !requireNonNull(partitions.get(name)).isActive());
+    active.removeIf(name -> !requireNonNull(partitions.get(name)).isAssigned());
     return active;
   }
 
   public void checkAssigned(Collection<TopicPartition> names) {
     checkOpen();
     for (TopicPartition name : Checks.notNull("partitions", names)) {
-      if (!partitions.containsKey(name) || !partitions.get(name).isActive()) {
+      if (!partitions.containsKey(name) || !partitions.get(name).isAssigned()) {
         throw new IllegalStateException(
             name + " is not assigned to this consumer; its assignment is " + assignment());
       }
@@ -624,20 +646,53 @@ public final class GroupSession implements Session {
     fetcher.wakeup();
   }
 
+  /** Continues from these offsets at once. The results of the records in flight are ignored. */
   public void seek(Map<TopicPartition, Long> offsets) {
+    checkAssigned(offsets.keySet());
+    offsets.forEach((name, offset) -> restartAt(requireNonNull(partitions.get(name)), offset));
+    commits.flush();
+  }
+
+  /**
+   * Stops these partitions, and continues from the offsets once the records in flight have their
+   * results. It does not wait, because the caller may be a handler or a callback that they need.
+   */
+  public void seekAfterResults(Map<TopicPartition, Long> offsets) {
     checkAssigned(offsets.keySet());
     offsets.forEach(
         (name, offset) -> {
-          AssignedPartition previous = partitions.get(name);
-          close(requireNonNull(previous));
-          AssignedPartition partition = replace(requireNonNull(previous));
-          partition.predecessor =
-              requireNonNull(previous).request != null ? previous : previous.predecessor;
-          partition.rewind = true;
-          partition.startAt(new ProcessedOffsets(offset, List.of()), false);
-          startFetching(partition);
+          AssignedPartition partition = requireNonNull(partitions.get(name));
+          partition.seekOffset = offset;
+          partition.fetch().remove();
+          withdraw(partition);
         });
+    fetcher.wakeup();
+  }
+
+  private void finishSeek(AssignedPartition previous) {
+    boolean revoked = !previous.isAssigned();
+    AssignedPartition partition = restartAt(previous, previous.seekOffset);
+    if (revoked) {
+      beginRelease(partition);
+    }
     commits.flush();
+  }
+
+  private AssignedPartition restartAt(AssignedPartition previous, long offset) {
+    close(previous);
+    AssignedPartition partition = replace(previous);
+    partition.predecessor = previous.request != null ? previous : previous.predecessor;
+    partition.rewind = true;
+    partition.startAt(new ProcessedOffsets(offset, List.of()), false);
+    startFetching(partition);
+    return partition;
+  }
+
+  /** Returns false if a seek still waits for records after the timeout. */
+  public boolean awaitSeeks(long timeoutMillis) {
+    List<AssignedPartition> seeking =
+        partitions.values().stream().filter(AssignedPartition::isSeeking).toList();
+    return await(() -> seeking.stream().noneMatch(AssignedPartition::isClaimed), timeoutMillis);
   }
 
   // Reporting
@@ -707,7 +762,7 @@ public final class GroupSession implements Session {
 
   private void notifyListener(Consumer<RebalanceListener> event) {
     // Queued under the lock, so that events from different threads stay in order.
-    revocations.queue(() -> event.accept(config.rebalanceListener()));
+    revocations.queue(() -> event.accept(config.rebalanceListener()), () -> {});
   }
 
   private void reportError(MillraceException error) {

@@ -2,6 +2,7 @@ package io.millrace.client.internal.group;
 
 import io.millrace.client.consumer.RebalanceListener;
 import io.millrace.client.internal.util.Deadline;
+import io.millrace.client.internal.util.RateLimitedLog;
 import io.millrace.common.TopicPartition;
 import java.util.ArrayList;
 import java.util.List;
@@ -22,8 +23,12 @@ import org.jspecify.annotations.Nullable;
  */
 public final class Revocations {
 
+  /** The first records wait for the callback thread only if the listener has something to do. */
+  final boolean hearsAssignments;
+
   private final GroupSession session;
   private final RebalanceListener listener;
+  private final RateLimitedLog log;
 
   /** A release waits for the next poll only if the listener has something to do. */
   private final boolean listens;
@@ -40,8 +45,14 @@ public final class Revocations {
   Revocations(GroupSession session) {
     this.session = session;
     this.listener = session.config.rebalanceListener();
+    this.listens = overrides("onRevoked", TopicPartition.class);
+    this.hearsAssignments = overrides("onAssigned", TopicPartition.class, long.class);
+    this.log = session.newLog();
+  }
+
+  private boolean overrides(String method, Class<?>... parameters) {
     try {
-      this.listens = !listener.getClass().getMethod("onRevoked", TopicPartition.class).isDefault();
+      return !listener.getClass().getMethod(method, parameters).isDefault();
     } catch (NoSuchMethodException e) {
       throw new IllegalStateException(e);
     }
@@ -68,8 +79,10 @@ public final class Revocations {
     }
   }
 
-  /** Runs another event of the listener on the callback thread. */
-  void queue(Runnable event) {
+  /**
+   * Runs another event of the listener on the callback thread, then {@code after} under the lock.
+   */
+  void queue(Runnable event, Runnable after) {
     queuedEvents++;
     var callbacks = session.context.callbacks();
     callbacks.execute(event);
@@ -78,11 +91,12 @@ public final class Revocations {
             session.lock.run(
                 () -> {
                   queuedEvents--;
+                  after.run();
                   check();
                 }));
   }
 
-  boolean isInNotice() {
+  public boolean isInNotice() {
     return noticeThread == Thread.currentThread();
   }
 
@@ -128,7 +142,7 @@ public final class Revocations {
       listener.onRevoked(partition.name);
       flushed = true;
     } catch (RuntimeException e) {
-      session.newLog().warn("onRevoked has failed for " + partition, e);
+      session.lock.run(() -> log.warn("onRevoked has failed for " + partition, e));
     } finally {
       boolean acksMayFollow = flushed && !acksEndWithNotice;
       session.lock.run(() -> end(partition, acksMayFollow));

@@ -12,9 +12,11 @@ import io.millrace.protocol.message.TransactionRef;
 import java.util.ArrayList;
 import java.util.Collection;
 import java.util.HashMap;
+import java.util.HashSet;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.Set;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -37,6 +39,8 @@ public final class TransactionAcks {
 
   private final GroupSession session;
   private final Map<AssignedPartition, List<PendingRecord>> records = new LinkedHashMap<>();
+
+  private final Set<TopicPartition> unstaged = new HashSet<>();
 
   /** A record that was not pending when it was added, or null. */
   private @Nullable ConsumerRecord<?, ?> notPending;
@@ -97,6 +101,12 @@ public final class TransactionAcks {
     try {
       results.values().forEach(Futures::await);
     } catch (MillraceException e) {
+      results.forEach(
+          (partition, result) -> {
+            if (!result.isDone() || result.isCompletedExceptionally()) {
+              unstaged.add(partition);
+            }
+          });
       throw GroupErrors.requiresNewClaim(e)
           ? new MillraceException(ErrorCode.CLAIM_FENCED, "the consumer has lost a partition", e)
           : e;
@@ -155,6 +165,11 @@ public final class TransactionAcks {
                   + " it, has acknowledged the record, or never delivered it")
               .formatted(stale.offset(), stale.topicPartition()));
     }
+  }
+
+  /** Returns the partitions whose leaders had not taken their progress when the staging failed. */
+  public Set<TopicPartition> unstaged() {
+    return unstaged;
   }
 
   /** Acknowledges the records in the session, after the transaction has committed. */

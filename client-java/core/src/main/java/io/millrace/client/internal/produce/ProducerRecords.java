@@ -1,11 +1,9 @@
 package io.millrace.client.internal.produce;
 
+import io.millrace.client.internal.util.Copies;
 import io.millrace.client.producer.ProducerRecord;
-import io.millrace.common.Header;
 import io.millrace.protocol.batch.BatchHeader;
 import io.millrace.protocol.batch.BatchWriter;
-import java.util.List;
-import org.jspecify.annotations.Nullable;
 
 /** Operations on serialized records that have to wait outside of a batch. */
 public final class ProducerRecords {
@@ -20,19 +18,12 @@ public final class ProducerRecords {
 
   /** The application may fill its arrays again as soon as {@code send} has returned. */
   public static ProducerRecord<byte[], byte[]> copyOf(ProducerRecord<byte[], byte[]> record) {
-    List<Header> headers = record.headers();
     return new ProducerRecord<>(
         record.topic(),
         record.partition(),
-        copyOf(record.key()),
-        copyOf(record.value()),
-        headers.isEmpty()
-            ? List.of()
-            : headers.stream().map(each -> new Header(each.key(), copyOf(each.value()))).toList(),
+        Copies.copyOf(record.key()),
+        Copies.copyOf(record.value()),
+        Copies.copyOf(record.headers()),
         record.timestampMillis());
-  }
-
-  private static byte @Nullable [] copyOf(byte @Nullable [] bytes) {
-    return bytes == null ? null : bytes.clone();
   }
 }

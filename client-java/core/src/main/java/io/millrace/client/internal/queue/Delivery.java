@@ -37,6 +37,9 @@ final class Delivery extends HeldRecord {
   /** Whether the source has failed the attempt at its deadline. */
   volatile boolean timedOut;
 
+  /** Whether a handler has the record, and its attempt has not ended. */
+  volatile boolean inCall;
+
   boolean extending;
   volatile boolean settled;
 

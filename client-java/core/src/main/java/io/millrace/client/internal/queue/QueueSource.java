@@ -73,11 +73,11 @@ final class QueueSource implements RecordSource<Delivery> {
   private static final Backoff BACKOFF = new Backoff(100, 5_000);
 
   /**
-   * Gives back a job that hangs in this client. The leader serves the oldest waiting poll, which
-   * may be ours again. The job must return several times within one long poll, or another client's
-   * poll could always be renewed before its turn.
+   * A job that hangs in this client is given back for as long as it has hung, up to this limit. The
+   * leader serves the oldest waiting poll, which may be ours again. The job must return several
+   * times within one long poll, or another client's poll could always be renewed before its turn.
    */
-  private static final Settlement PASS_ON = Settler.releaseAfter(500);
+  private static final long MAX_PASS_ON_MILLIS = 500;
 
   /** How many redeliveries a request may lease, and for how long it may wait under that limit. */
   record RetryLimit(int records, long millis) {}
@@ -244,10 +244,13 @@ final class QueueSource implements RecordSource<Delivery> {
             deliveries.sort(Comparator.comparing(delivery -> delivery.lane));
           }
           for (Delivery delivery : deliveries) {
+            Long hungSince =
+                running.hung.isEmpty() ? null : running.hung.get(delivery.job(config.queue()));
             if (isolation.isActive()) {
               enqueue(delivery, Settler.RELEASE);
-            } else if (delivery.isRetry() && running.hung.contains(delivery.job(config.queue()))) {
-              enqueue(delivery, PASS_ON);
+            } else if (hungSince != null) {
+              long millis = TimeUnit.NANOSECONDS.toMillis(Ticks.now() - hungSince);
+              enqueue(delivery, Settler.releaseAfter(Math.min(1 + millis, MAX_PASS_ON_MILLIS)));
             } else if (!response.getSuspect()) {
               buffered.add(delivery);
             } else if (isolation.tryBegin(delivery)) {
@@ -371,6 +374,11 @@ final class QueueSource implements RecordSource<Delivery> {
             engine.attemptFailed(delivery);
             outcomes.noteFailure(delivery, "retry() was called");
           }
+          if (delivery.inCall
+              && (action.getAction() == SettleAction.SETTLE_RETRY
+                  || action.getAction() == SettleAction.SETTLE_RELEASE)) {
+            markHung(List.of(delivery));
+          }
           return enqueue(delivery, action);
         });
   }
@@ -435,14 +443,15 @@ final class QueueSource implements RecordSource<Delivery> {
   /** Keeps the jobs of a call from running in this client until it ends. Requires the lock. */
   void markHung(List<Delivery> deliveries) {
     hung.addAll(deliveries);
-    deliveries.forEach(delivery -> running.hung.add(delivery.job(config.queue())));
+    deliveries.forEach(delivery -> running.hung.put(delivery.job(config.queue()), Ticks.now()));
   }
 
   @Override
   public void workerFinished(List<Delivery> deliveries, long elapsedNanos) {
-    for (int i = 0; i < deliveries.size() && !hung.isEmpty(); i++) {
-      if (hung.remove(deliveries.get(i))) {
-        running.hung.remove(deliveries.get(i).job(config.queue()));
+    for (Delivery delivery : deliveries) {
+      delivery.inCall = false;
+      if (!hung.isEmpty() && hung.remove(delivery)) {
+        running.hung.remove(delivery.job(config.queue()));
       }
     }
   }

@@ -76,6 +76,7 @@ public final class QueueWorkers<K, V> extends Workers<Delivery, QueueRecord<K, V
 
   @Override
   protected @Nullable QueueRecord<K, V> decode(Delivery delivery) throws IOException {
+    delivery.inCall = true;
     return delivery.settled
         ? null
         : new LeasedRecord<>(

@@ -1,6 +1,6 @@
 package io.millrace.client.internal.queue;
 
-import java.util.Set;
+import java.util.Map;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.atomic.AtomicInteger;
 
@@ -11,10 +11,11 @@ import java.util.concurrent.atomic.AtomicInteger;
 public final class RunningJobs {
 
   /**
-   * The jobs whose handler ignores its timeout. They are back in their queue, but do not run here
-   * until that call has ended. Otherwise, one such job would take one worker after the other.
+   * The jobs that are back in their queue although their call still runs, and since when. The
+   * handler has ignored its timeout, or has given the job back itself. They do not run here until
+   * that call has ended. Otherwise, one job that hangs would take one worker after the other.
    */
-  final Set<Delivery.Job> hung = ConcurrentHashMap.newKeySet();
+  final Map<Delivery.Job, Long> hung = new ConcurrentHashMap<>();
 
   private final AtomicInteger count = new AtomicInteger();
 

@@ -96,7 +96,7 @@ final class OpenTransaction<K, V> implements Transaction<K, V> {
         });
   }
 
-  /** Acknowledges records that the caller has collected itself. */
+  /** Acknowledges the records that a transactional handler's {@code Committer} has collected. */
   void ack(TransactionAcks collected) {
     acks.put(collected, collected);
     empty &= collected.isEmpty();

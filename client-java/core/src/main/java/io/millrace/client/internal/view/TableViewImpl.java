@@ -7,6 +7,7 @@ import io.millrace.client.consumer.ConsumerRecord;
 import io.millrace.client.consumer.FailureKind;
 import io.millrace.client.consumer.ReaderConfig;
 import io.millrace.client.internal.ClientContext;
+import io.millrace.client.internal.engine.Failure;
 import io.millrace.client.internal.fetch.ReaderImpl;
 import io.millrace.client.internal.metadata.TopicView;
 import io.millrace.client.internal.util.Checks;
@@ -131,7 +132,7 @@ public final class TableViewImpl<K, V> implements TableView<K, V> {
       if (!LOAD_AGAIN.contains(e.code()) && !e.retriable()) {
         throw e;
       }
-      log.warn("loading again from the start: " + e.text(), null);
+      log.warn("loading again from the start after " + e.code(), null);
     }
     replay = null;
     reader.assign(List.of());
@@ -179,7 +180,7 @@ public final class TableViewImpl<K, V> implements TableView<K, V> {
           listener.changed(key, value);
         }
       } catch (Exception e) { // Other JVM languages throw checked exceptions too.
-        log.warn("the listener failed at " + placeOf(record), e);
+        log.warn("the listener failed at " + Failure.describe(record), e);
       }
       Thread.interrupted(); // With the flag set, every later poll would return at once.
       return;
@@ -195,7 +196,7 @@ public final class TableViewImpl<K, V> implements TableView<K, V> {
       if (FailureKind.of(e) == FailureKind.UNAVAILABLE) {
         throw e;
       }
-      log.warn("cannot deserialize " + placeOf(record), e);
+      log.warn("cannot deserialize " + Failure.describe(record), e);
       return null;
     }
   }
@@ -206,10 +207,6 @@ public final class TableViewImpl<K, V> implements TableView<K, V> {
     return bytes == null
         ? null
         : serde.deserialize(record.topic(), record.headers(), bytes.clone());
-  }
-
-  private static String placeOf(ConsumerRecord<?, ?> record) {
-    return "offset " + record.offset() + " of " + record.topicPartition();
   }
 
   @Override

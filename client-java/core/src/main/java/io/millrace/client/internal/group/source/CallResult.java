@@ -5,7 +5,9 @@ import io.millrace.client.internal.group.PendingRecord;
 import io.millrace.client.producer.ProducerRecord;
 import io.millrace.client.producer.RecordMetadata;
 import java.util.ArrayList;
+import java.util.LinkedHashSet;
 import java.util.List;
+import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 
 /**
@@ -23,7 +25,7 @@ final class CallResult {
   final ConsumerRecord<?, ?> delivered;
 
   final List<ProducerRecord<byte[], byte[]>> sends = new ArrayList<>(1);
-  final List<PendingRecord> acks = new ArrayList<>(1);
+  final Set<PendingRecord> acks = new LinkedHashSet<>(2);
   long bytes = OVERHEAD_BYTES;
 
   /** Orders the results as their calls have ended. */

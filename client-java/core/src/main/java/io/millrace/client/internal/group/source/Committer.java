@@ -14,6 +14,7 @@ import io.millrace.client.internal.group.PendingRecord;
 import io.millrace.client.internal.group.TransactionAcks;
 import io.millrace.client.internal.transaction.TransactionalProducerImpl;
 import io.millrace.client.internal.util.Backoff;
+import io.millrace.client.internal.util.Deadline;
 import io.millrace.client.internal.util.Futures;
 import io.millrace.client.internal.util.RateLimitedLog;
 import io.millrace.client.internal.util.SessionLock;
@@ -37,7 +38,6 @@ import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.locks.Condition;
-import java.util.function.Predicate;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
@@ -51,13 +51,14 @@ import org.jspecify.annotations.Nullable;
  * a partition is lost, or the outcome is unknown   The results are dropped, and their partitions
  *                                                  claimed again. The group redelivers the rest.
  * a sent record is invalid                         Its result is tried alone, and then given up.
- * a topic takes no records                         The results that send to it wait, with the later
- *                                                  ones of their keys. The others go on.
+ * a topic takes no records, or a partition         The results that need it wait, with the later
+ * no acks                                          ones of their keys. The others go on.
  * anything else                                    The transaction is repeated after a backoff.
  * </pre>
  *
  * <p>In the worst case, a partition has no leader. Each retry then holds back the other results
- * until its sends time out. Guarded by the session lock, unless stated otherwise.
+ * until it times out, so they get at least as long before the next one. Guarded by the session
+ * lock, unless stated otherwise.
  */
 final class Committer {
 
@@ -67,6 +68,8 @@ final class Committer {
   private static final long MAX_TRANSACTION_BYTES = 4 << 20;
 
   private static final Duration ABORT_TIMEOUT = Duration.ofSeconds(2);
+
+  private static final long AT_ONCE = 0;
 
   /** A send that has made its transaction abort. */
   private record Rejection(String topic, Throwable cause) {}
@@ -83,19 +86,21 @@ final class Committer {
   private final Queue<CallResult> ready =
       new PriorityQueue<>(Comparator.comparingLong(result -> result.sequence));
 
-  /** The results that wait for a topic, or behind such a result. */
+  /** The results that wait for a topic or a partition, or behind such a result. */
   private final List<CallResult> blocked = new ArrayList<>();
 
   private List<CallResult> inTransaction = List.of();
   private final Set<String> blockedTopics = new HashSet<>();
+  private final Set<TopicPartition> blockedPartitions = new HashSet<>();
   private final Set<OrderingKey> blockedKeys = new HashSet<>();
   private long unblockNanos = Ticks.NEVER;
+  private long startedNanos;
   private long nextTransactionNanos;
   private int failures;
   private @Nullable Stall stall;
+  private @Nullable Throwable stopCause;
   private long bytes;
   private long nextSequence;
-  private int seeks;
 
   /**
    * @param onSpace called when {@link #waitingBytes} has fallen
@@ -114,6 +119,21 @@ final class Committer {
     this.finished = lock.newCondition();
     this.log = session.newLog();
     producer.failWhenFull();
+    finalActions.stop = this::stopAfterResults;
+  }
+
+  /**
+   * Fails the member once the waiting results have had their transaction. Otherwise, an operator
+   * who moves the group past the bad record would skip the records before it too.
+   */
+  private void stopAfterResults(Throwable cause) {
+    stopCause = stopCause == null ? cause : stopCause;
+    changed.signal();
+  }
+
+  /** Returns whether no further call may start. */
+  boolean isStopping() {
+    return stopCause != null;
   }
 
   /** Takes over the result of a call that has succeeded. */
@@ -158,44 +178,23 @@ final class Committer {
     return bytes;
   }
 
-  /** Returns whether no call may start, because a seek waits for the results of earlier ones. */
-  boolean isSeeking() {
-    return seeks > 0;
-  }
-
-  /** Waits until the results of the calls that have ended so far are committed or dropped. */
-  void awaitResults(long timeoutMillis) {
-    long end = nextSequence;
-    awaitNone(result -> result.sequence < end, timeoutMillis);
-  }
-
   /**
-   * Waits until these partitions have no uncommitted results, and starts no call meanwhile. A seek
-   * makes such results stale, and one that moves forward would keep their records from returning.
+   * Waits until the results of the calls that have ended so far are committed or dropped.
+   *
+   * @param andSeeks whether to wait for earlier seeks too
    */
-  void prepareSeek(Set<TopicPartition> partitions, long timeoutMillis) {
-    Predicate<PendingRecord> sought = each -> partitions.contains(each.record().topicPartition());
-    seeks++;
-    try {
-      awaitNone(
-          result -> sought.test(result.record) || result.acks.stream().anyMatch(sought),
-          timeoutMillis);
-    } finally {
-      seeks--;
-      onSpace.run();
-    }
-  }
-
-  private void awaitNone(Predicate<CallResult> wanted, long timeoutMillis) {
+  void awaitResults(Deadline deadline, boolean andSeeks) {
+    long end = nextSequence;
     boolean done =
         lock.awaitUntil(
-            finished,
-            () ->
-                session.isStopped()
-                    || Stream.of(inTransaction, ready, blocked)
-                        .flatMap(Collection::stream)
-                        .noneMatch(wanted),
-            Ticks.now() + TimeUnit.MILLISECONDS.toNanos(timeoutMillis));
+                finished,
+                () ->
+                    session.isStopped()
+                        || Stream.of(inTransaction, ready, blocked)
+                            .flatMap(Collection::stream)
+                            .noneMatch(result -> result.sequence < end),
+                Ticks.now() + TimeUnit.MILLISECONDS.toNanos(deadline.remainingMillis()))
+            && (!andSeeks || session.awaitSeeks(deadline.remainingMillis()));
     session.checkMayCommit();
     if (!done) {
       throw new RequestFailedException(
@@ -215,7 +214,7 @@ final class Committer {
 
   /** Gives the blocked results a last try, because a partition is being released. */
   void retryNow() {
-    unblockNanos = Math.min(unblockNanos, 0);
+    unblockNanos = blocked.isEmpty() ? unblockNanos : AT_ONCE;
     changed.signal();
   }
 
@@ -245,12 +244,16 @@ final class Committer {
       ready.addAll(blocked);
       blocked.clear();
       blockedTopics.clear();
+      blockedPartitions.clear();
       blockedKeys.clear();
     }
     List<CallResult> results = now < nextTransactionNanos ? List.of() : take();
     inTransaction = results;
+    startedNanos = now;
     finished.signalAll(); // The previous transaction has ended.
-    if (results.isEmpty() && !session.isStopped()) {
+    if (results.isEmpty() && stopCause != null) {
+      session.fail(stopCause);
+    } else if (results.isEmpty() && !session.isStopped()) {
       if (ready.isEmpty()) {
         clearFailures();
       }
@@ -279,9 +282,15 @@ final class Committer {
   }
 
   private boolean mustWait(CallResult result) {
-    return !blockedTopics.isEmpty()
+    return isBlocking()
         && (blockedKeys.contains(keyOf(result))
-            || result.sends.stream().anyMatch(send -> blockedTopics.contains(send.topic())));
+            || result.sends.stream().anyMatch(send -> blockedTopics.contains(send.topic()))
+            || result.acks.stream()
+                .anyMatch(ack -> blockedPartitions.contains(ack.record().topicPartition())));
+  }
+
+  private boolean isBlocking() {
+    return !blockedTopics.isEmpty() || !blockedPartitions.isEmpty();
   }
 
   private OrderingKey keyOf(CallResult result) {
@@ -289,7 +298,7 @@ final class Committer {
   }
 
   private void block(CallResult result) {
-    if (!result.record.partition().isActive()) {
+    if (!result.record.partition().isAssigned()) {
       drop(result); // The next owner tries again.
       return;
     }
@@ -308,7 +317,7 @@ final class Committer {
       producer.transact(
           acks, transaction -> results.forEach(each -> send(each, transaction, rejections)));
     } catch (MillraceException | IllegalArgumentException e) {
-      lock.run(() -> failed(results, rejections, e));
+      lock.run(() -> failed(results, rejections, acks.unstaged(), e));
       return;
     }
     lock.run(
@@ -341,14 +350,17 @@ final class Committer {
   }
 
   private void clearFailures() {
-    if (blockedTopics.isEmpty()) {
+    if (!isBlocking()) {
       failures = 0;
       stall = null;
     }
   }
 
   private void failed(
-      List<CallResult> results, Map<CallResult, Rejection> rejections, RuntimeException error) {
+      List<CallResult> results,
+      Map<CallResult, Rejection> rejections,
+      Set<TopicPartition> unstaged,
+      RuntimeException error) {
     if (session.isStopped()) {
       return;
     }
@@ -380,7 +392,11 @@ final class Committer {
             && error.getCause() instanceof MillraceException e
             && GroupErrors.isFatal(e))) {
       session.fail(error);
-    } else if (!explained && results.stream().noneMatch(CallResult::isStale)) {
+    } else if (explained || results.stream().anyMatch(CallResult::isStale)) {
+      return; // The next transaction leaves out the cause.
+    } else if (blockedPartitions.addAll(unstaged)) {
+      unblockLater("cannot acknowledge the records of " + unstaged, error);
+    } else {
       nextTransactionNanos = noteFailure("cannot commit the handler's results", error);
     }
   }
@@ -394,9 +410,14 @@ final class Committer {
 
   private void blockTopic(Rejection rejection) {
     if (blockedTopics.add(rejection.topic())) {
-      String what = "cannot send to topic '" + rejection.topic() + "'";
-      unblockNanos = Math.min(unblockNanos, noteFailure(what, rejection.cause()));
+      unblockLater("cannot send to topic '" + rejection.topic() + "'", rejection.cause());
     }
+  }
+
+  /** Gives the other results the backoff, and as much time as the failed transaction has taken. */
+  private void unblockLater(String what, Throwable cause) {
+    long retryNanos = noteFailure(what, cause) + (Ticks.now() - startedNanos);
+    unblockNanos = unblockNanos == AT_ONCE ? AT_ONCE : retryNanos;
   }
 
   /** Returns when to try again. */
@@ -429,7 +450,8 @@ final class Committer {
     MillraceException reason = aborted("a result of the handler is no longer valid");
     session.reclaimIfClaimed(result.record.partition(), reason);
     result.acks.forEach(ack -> session.reclaimIfClaimed(ack.partition(), reason));
-    session.acknowledge(result.acks); // They are stale, so this only counts and reports them.
+    session.acknowledge(
+        List.copyOf(result.acks)); // They are stale, so this only counts and reports them.
     finish(result, reason);
     onSpace.run();
   }

@@ -20,6 +20,7 @@ import java.util.LinkedHashMap;
 import java.util.Map;
 import java.util.Optional;
 import java.util.concurrent.TimeUnit;
+import java.util.function.Consumer;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -38,6 +39,9 @@ final class FinalActions {
   private record DeadLetter(
       PendingRecord source, String topic, FailureHeaders headers, long bytes, Runnable onDone) {}
 
+  /** Stops the member for the final action STOP. */
+  Consumer<Throwable> stop;
+
   private final GroupSession session;
   private final ConsumerConfig config;
   private final FailurePublisher publisher;
@@ -48,6 +52,7 @@ final class FinalActions {
 
   FinalActions(GroupSession session, FailurePublisher publisher) {
     this.session = session;
+    this.stop = session::fail;
     this.config = session.config();
     this.publisher = publisher;
     this.actionLog = session.newLog();
@@ -61,7 +66,7 @@ final class FinalActions {
     switch (config.failurePolicy().finalAction()) {
       case DEAD_LETTER -> deadLetter(record, failure, onDone);
       case STOP ->
-          session.fail(
+          stop.accept(
               new IllegalStateException(
                   summary + ", and the final action is STOP: " + failure.reason(),
                   failure.cause()));

@@ -138,7 +138,7 @@ final class GroupSource implements RecordSource<PendingRecord> {
    * and each of the 100,000 small records that may be here already can gain a stack trace of 4 KB.
    */
   private boolean mayTake() {
-    if (session.isStopped() || (committer != null && committer.isSeeking())) {
+    if (session.isStopped() || (committer != null && committer.isStopping())) {
       return false;
     }
     long results = committer == null ? 0 : committer.waitingBytes();

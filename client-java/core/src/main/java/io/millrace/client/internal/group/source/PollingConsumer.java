@@ -50,6 +50,9 @@ public final class PollingConsumer<K, V> extends AbstractGroupMember<K, V>
 
   private final List<PendingRecord> lastPollAtClose = new ArrayList<>();
 
+  /** The timeout of a close that {@code onRevoked} has begun, or null. */
+  private volatile @Nullable Duration closeAfterNotice;
+
   public PollingConsumer(
       ClientContext context,
       ConsumerConfig config,
@@ -88,6 +91,11 @@ public final class PollingConsumer<K, V> extends AbstractGroupMember<K, V>
     while (true) {
       int max = config.prefetch().maxPollRecords();
       session.takeRecords(max);
+      Duration closeTimeout = closeAfterNotice;
+      if (closeTimeout != null) {
+        close(closeTimeout);
+        return List.of();
+      }
       List<ConsumerRecord<K, V>> records = new ArrayList<>();
       decodeScheduled(max, records);
       decodeNew(lock.get(() -> nextBatch(max - records.size(), records.isEmpty())), records);
@@ -254,9 +262,9 @@ public final class PollingConsumer<K, V> extends AbstractGroupMember<K, V>
   }
 
   private void onScheduledDecoded(List<PendingRecord> next, @Nullable Failure failure) {
-    engine.callEnded(next.get(0));
     source.workerFinished(next, 0);
     if (failure == null) {
+      engine.callEnded(next.get(0));
       engine.succeeded(next);
       source.dequeue(next);
       addToPoll(next);
@@ -307,6 +315,11 @@ public final class PollingConsumer<K, V> extends AbstractGroupMember<K, V>
   }
 
   @Override
+  public boolean isInHandler() {
+    return lock.get(session.revocations::isInNotice);
+  }
+
+  @Override
   public void beginClose() {
     lock.run(
         () -> {
@@ -333,6 +346,10 @@ public final class PollingConsumer<K, V> extends AbstractGroupMember<K, V>
   public void close(Duration timeout) {
     long timeoutMillis = Checks.millis("timeout", timeout, 0);
     beginClose();
+    if (isInHandler()) {
+      closeAfterNotice = timeout; // The release waits for the notice, which cannot wait for itself.
+      return;
+    }
     drain(timeoutMillis);
     session.finishClose(0);
     releaseResources();

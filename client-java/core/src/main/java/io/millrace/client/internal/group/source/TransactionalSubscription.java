@@ -144,17 +144,14 @@ public final class TransactionalSubscription<K, V> extends HandlerSubscription<K
   @Override
   public void commit(Duration timeout) {
     Deadline deadline = Deadline.after(Checks.millis("timeout", timeout, 0));
-    lock.run(() -> committer.awaitResults(deadline.remainingMillis()));
+    boolean inHandler = workers.isInHandler(); // A seek waits for the handler, not the reverse.
+    lock.run(() -> committer.awaitResults(deadline, !inHandler));
     super.commit(Duration.ofMillis(deadline.remainingMillis()));
   }
 
-  /** A callback cannot wait, because its own thread completes the sends. */
   @Override
   void seekTo(Map<TopicPartition, Long> offsets) {
-    if (!context.callbacks().onCallbackThread()) {
-      committer.prepareSeek(offsets.keySet(), context.config().requestTimeoutMillis());
-    }
-    super.seekTo(offsets);
+    session.seekAfterResults(offsets);
   }
 
   @Override
@@ -222,7 +219,7 @@ public final class TransactionalSubscription<K, V> extends HandlerSubscription<K
       requireManualAcks(config);
       var session = result.record.partition().session();
       PendingRecord pending = session.lock().get(() -> session.findPending(record));
-      return pending != null && !result.acks.contains(pending) && result.acks.add(pending);
+      return pending != null && result.acks.add(pending);
     }
 
     synchronized void seal() {
