@@ -5,9 +5,10 @@
 
 import { html, render, useEffect, useState } from './preact.js';
 import { useApi } from './api.js';
-import { ConsumersPage, DeadLettersPage, GroupPage, QueuePage } from './consumers.js';
+import { ConsumersPage, GroupPage, QueuePage } from './consumers.js';
 import { plural, sum, time } from './format.js';
 import { useBacklog, useThroughput } from './history.js';
+import { DeadLettersPage } from './letters.js';
 import { EventsPage, OverviewPage } from './overview.js';
 import { PartitionPage } from './partition.js';
 import { TopicPage, TopicsPage } from './topics.js';
