@@ -64,6 +64,11 @@ final class Caller implements Scope {
   }
 
   @Override
+  public boolean canSeeCluster() {
+    return can(Permission.CLUSTER_READ, "");
+  }
+
+  @Override
   public boolean canSeeGroup(String group) {
     return can(Permission.GROUP_DESCRIBE, group);
   }

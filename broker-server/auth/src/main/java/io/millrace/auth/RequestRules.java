@@ -23,6 +23,7 @@ import io.millrace.common.ErrorCode;
 import io.millrace.protocol.frame.ApiKind;
 import io.millrace.protocol.message.AlterTopicRequest;
 import io.millrace.protocol.message.ClaimRequest;
+import io.millrace.protocol.message.ClientListRequest;
 import io.millrace.protocol.message.CommitPartition;
 import io.millrace.protocol.message.CommitRequest;
 import io.millrace.protocol.message.CreateTopicRequest;
@@ -111,6 +112,9 @@ public record RequestRules(
           rule(
               ProduceRequest.parser(),
               (c, r) -> c.requireIfNamed(TRANSACTION_WRITE, r.getTransactionalId()));
+      case CLIENT_LIST ->
+          rule(
+              ClientListRequest.parser(), (c, r) -> c.requireIfNamed(TOPIC_DESCRIBE, r.getTopic()));
       case INIT_PRODUCER_ID -> (caller, request) -> caller.requireWritableTopic();
       case FETCH -> rule(FetchRequest.parser(), RequestRules::fetch);
       case LIST_OFFSETS -> rule(ListOffsetsRequest.parser(), RequestRules::listOffsets);
@@ -165,6 +169,8 @@ public record RequestRules(
       case USER_ALTER,
           REASSIGN,
           DECOMMISSION,
+          DEMOTE,
+          LOG_LEVEL,
           REBUILD_REPLICA,
           RECOVER_GROUP,
           PARTITION_DIGESTS,

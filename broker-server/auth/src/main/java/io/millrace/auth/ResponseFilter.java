@@ -83,11 +83,11 @@ record ResponseFilter(Caller caller, ApiKind kind, boolean namedTopics, Responde
       case TRANSACTION_INIT, TRANSACTION_END, TRANSACTION_ABORT -> response;
 
       // Their handlers limit the response to what belongs to the caller.
-      case PRODUCE, INIT_PRODUCER_ID, USER_LIST, TRANSACTION_LIST -> response;
+      case PRODUCE, INIT_PRODUCER_ID, USER_LIST, TRANSACTION_LIST, CLIENT_LIST -> response;
 
       // Only a cluster administrator may send these.
       case USER_ALTER, REASSIGN, DECOMMISSION, REBUILD_REPLICA, RECOVER_GROUP -> response;
-      case BACKUP, RESTORE -> response;
+      case BACKUP, RESTORE, DEMOTE, LOG_LEVEL -> response;
       case PARTITION_DIGESTS, PARTITION_SALVAGE, NETWORK_FAULTS -> response;
 
       case HELLO,

@@ -100,6 +100,7 @@ public final class Session {
   private void accept(Principal user) {
     revocations = revocationsOf(user);
     connection.acceptUser(authorizer.accountOf(user));
+    connection.activity().setUser(user.name());
     principal = user;
   }
 

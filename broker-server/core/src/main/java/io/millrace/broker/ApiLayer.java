@@ -37,6 +37,7 @@ import io.millrace.broker.peer.PeerClient;
 import io.millrace.broker.replica.repair.ReplicaSource;
 import io.millrace.protocol.frame.ApiKind;
 import io.millrace.protocol.message.BarrierProgressRequest;
+import io.millrace.protocol.message.ClientListRequest;
 import io.millrace.protocol.message.RelayRequest;
 import io.netty.buffer.ByteBufAllocator;
 import java.util.Map;
@@ -77,6 +78,7 @@ final class ApiLayer {
     context.reachedLimits.add(server::reachedLimits);
     status =
         new StatusReport(
+            context.directory.path(),
             context.clock,
             raft.metadataGroup,
             raft.replicas,
@@ -173,6 +175,14 @@ final class ApiLayer {
 
   private void addAdminRoutes() {
     new ReassignmentApis(cluster.metadata).register(routes);
+    routes.add(
+        ApiKind.CLIENT_LIST,
+        (request, responder) -> {
+          String topic = request.header(ClientListRequest.parser()).getTopic();
+          responder.execute(
+              context.readPool,
+              () -> responder.respond(server.clients().list(topic, request.scope())));
+        });
     NetworkFaults faults = raft.network.faults();
     boolean faultsAllowed = context.config.get(BrokerConfig.FAULTS_ALLOWED);
     routes.add(

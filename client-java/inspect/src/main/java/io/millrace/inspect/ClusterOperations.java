@@ -26,11 +26,16 @@ import io.millrace.protocol.message.BareResponse;
 import io.millrace.protocol.message.BrokerStatusRequest;
 import io.millrace.protocol.message.BrokerStatusResponse;
 import io.millrace.protocol.message.ClaimResult;
+import io.millrace.protocol.message.ClientListRequest;
+import io.millrace.protocol.message.ClientListResponse;
 import io.millrace.protocol.message.CommitPartition;
 import io.millrace.protocol.message.DecommissionAction;
 import io.millrace.protocol.message.DecommissionRequest;
 import io.millrace.protocol.message.DeleteRecordsPartition;
+import io.millrace.protocol.message.DemoteRequest;
 import io.millrace.protocol.message.FaultsAction;
+import io.millrace.protocol.message.LogLevelRequest;
+import io.millrace.protocol.message.LogLevelResponse;
 import io.millrace.protocol.message.MetadataRequest;
 import io.millrace.protocol.message.MetadataResponse;
 import io.millrace.protocol.message.NetworkFaultsRequest;
@@ -97,6 +102,23 @@ public final class ClusterOperations {
   public CompletableFuture<BrokerStatusResponse> brokerStatus(int brokerId, String topic) {
     var request = BrokerStatusRequest.newBuilder().setSegmentsOf(topic);
     return toBroker(brokerId, Api.BROKER_STATUS, ctx -> request.setContext(ctx).build());
+  }
+
+  /** Like {@link #brokerStatus(int, String)}, with the sizes of all files in the data directory. */
+  public CompletableFuture<BrokerStatusResponse> measureDirectory(int brokerId, String topic) {
+    var request = BrokerStatusRequest.newBuilder().setSegmentsOf(topic).setMeasureDirectory(true);
+    return toBroker(brokerId, Api.BROKER_STATUS, ctx -> request.setContext(ctx).build());
+  }
+
+  /** Returns a broker's busiest clients, or those of one topic unless that is empty. */
+  public CompletableFuture<ClientListResponse> listClients(int brokerId, String topic) {
+    var request = ClientListRequest.newBuilder().setTopic(topic);
+    return toBroker(brokerId, Api.CLIENT_LIST, ctx -> request.setContext(ctx).build());
+  }
+
+  /** Changes or reports a broker's log levels. */
+  public CompletableFuture<LogLevelResponse> logLevel(int brokerId, LogLevelRequest request) {
+    return toBroker(brokerId, Api.LOG_LEVEL, ctx -> request.toBuilder().setContext(ctx).build());
   }
 
   /** Returns a broker's status, with what other retention limits would do to a topic. */
@@ -331,6 +353,13 @@ public final class ClusterOperations {
     Checks.atLeast("brokerId", brokerId, 1);
     var request = DecommissionRequest.newBuilder().setBroker(brokerId).setAction(action);
     return changeMetadata(Api.DECOMMISSION, ctx -> request.setContext(ctx).build())
+        .thenApply(response -> null);
+  }
+
+  /** Records that a broker should lead nothing, or may lead again. The leaders move afterwards. */
+  public CompletableFuture<Void> demote(int brokerId, boolean demoted) {
+    var request = DemoteRequest.newBuilder().setBroker(brokerId).setDemoted(demoted);
+    return changeMetadata(Api.DEMOTE, ctx -> request.setContext(ctx).build())
         .thenApply(response -> null);
   }
 

@@ -14,6 +14,8 @@ import io.millrace.protocol.message.BrokerStatusRequest;
 import io.millrace.protocol.message.BrokerStatusResponse;
 import io.millrace.protocol.message.ClaimRequest;
 import io.millrace.protocol.message.ClaimResponse;
+import io.millrace.protocol.message.ClientListRequest;
+import io.millrace.protocol.message.ClientListResponse;
 import io.millrace.protocol.message.CommitRequest;
 import io.millrace.protocol.message.CommitResponse;
 import io.millrace.protocol.message.CreateTopicRequest;
@@ -26,6 +28,7 @@ import io.millrace.protocol.message.DeleteRecordsRequest;
 import io.millrace.protocol.message.DeleteRecordsResponse;
 import io.millrace.protocol.message.DeleteTopicRequest;
 import io.millrace.protocol.message.DeleteTopicResponse;
+import io.millrace.protocol.message.DemoteRequest;
 import io.millrace.protocol.message.FetchRequest;
 import io.millrace.protocol.message.FetchResponse;
 import io.millrace.protocol.message.GroupDeleteRequest;
@@ -48,6 +51,8 @@ import io.millrace.protocol.message.LeaderAnnouncement;
 import io.millrace.protocol.message.LeaderAnnouncementResponse;
 import io.millrace.protocol.message.ListOffsetsRequest;
 import io.millrace.protocol.message.ListOffsetsResponse;
+import io.millrace.protocol.message.LogLevelRequest;
+import io.millrace.protocol.message.LogLevelResponse;
 import io.millrace.protocol.message.MetadataCommandHeader;
 import io.millrace.protocol.message.MetadataCommandResponse;
 import io.millrace.protocol.message.MetadataRequest;
@@ -138,6 +143,8 @@ public enum ApiKind {
   NETWORK_FAULTS(10, NetworkFaultsRequest.parser(), NetworkFaultsResponse.parser()),
   DELETE_RECORDS(11, DeleteRecordsRequest.parser(), DeleteRecordsResponse.parser()),
   ALTER_TOPIC(12, AlterTopicRequest.parser(), AlterTopicResponse.parser()),
+  CLIENT_LIST(13, ClientListRequest.parser(), ClientListResponse.parser()),
+  LOG_LEVEL(14, LogLevelRequest.parser(), LogLevelResponse.parser()),
   GROUP_HEARTBEAT(20, GroupHeartbeatRequest.parser(), GroupHeartbeatResponse.parser()),
   CLAIM(21, ClaimRequest.parser(), ClaimResponse.parser()),
   COMMIT(22, CommitRequest.parser(), CommitResponse.parser()),
@@ -164,6 +171,7 @@ public enum ApiKind {
   RECOVER_GROUP(43, RecoverGroupRequest.parser(), RecoverGroupResponse.parser()),
   PARTITION_DIGESTS(44, PartitionDigestsRequest.parser(), PartitionDigestsResponse.parser()),
   PARTITION_SALVAGE(45, PartitionSalvageRequest.parser(), PartitionSalvageResponse.parser()),
+  DEMOTE(46, DemoteRequest.parser(), BareResponse.parser()),
   AUTHENTICATE(50, AuthenticateRequest.parser(), AuthenticateResponse.parser()),
   USER_ALTER(51, UserAlterRequest.parser(), UserAlterResponse.parser()),
   USER_LIST(52, UserListRequest.parser(), UserListResponse.parser()),

@@ -125,6 +125,8 @@ class FramesTest {
             "10 NETWORK_FAULTS",
             "11 DELETE_RECORDS",
             "12 ALTER_TOPIC",
+            "13 CLIENT_LIST",
+            "14 LOG_LEVEL",
             "20 GROUP_HEARTBEAT",
             "21 CLAIM",
             "22 COMMIT",
@@ -151,6 +153,7 @@ class FramesTest {
             "43 RECOVER_GROUP",
             "44 PARTITION_DIGESTS",
             "45 PARTITION_SALVAGE",
+            "46 DEMOTE",
             "50 AUTHENTICATE",
             "51 USER_ALTER",
             "52 USER_LIST",
@@ -179,7 +182,7 @@ class FramesTest {
     for (ApiKind kind : ApiKind.values()) {
       assertThat(ApiKind.of(kind.code())).isSameAs(kind);
     }
-    assertThat(List.of(-1, 0, 13, 99, 109, 127, 128, 65535))
+    assertThat(List.of(-1, 0, 19, 99, 109, 127, 128, 65535))
         .allSatisfy(code -> assertThat(ApiKind.of(code)).isNull());
   }
 

@@ -35,6 +35,7 @@ class ConventionsTest {
       group list, group describe, group why, queue create, queue list, queue describe, queue peek,
       queue retry, dlq list, dlq show, transaction list, user create, user set-password, user list,
       acl grant, acl list, partition verify, log dump, broker format, broker start,
+      client list, broker demote, broker log-level,
       broker reset-admin, broker decommission, cluster up, cluster down, cluster status,
       cluster logs, cluster configure, cluster start, cluster stop, cluster restart, cluster kill,
       cluster pause, cluster resume, cluster add, cluster remove, cluster isolate, cluster split,

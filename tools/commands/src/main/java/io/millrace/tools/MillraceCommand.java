@@ -23,6 +23,7 @@ import io.millrace.tools.group.GroupCommand;
 import io.millrace.tools.local.BrokerCommand;
 import io.millrace.tools.local.ClusterCommand;
 import io.millrace.tools.log.LogCommand;
+import io.millrace.tools.operate.ClientsCommand;
 import io.millrace.tools.partition.PartitionCommand;
 import io.millrace.tools.partition.ReplicaCommand;
 import io.millrace.tools.queue.QueueCommand;
@@ -79,6 +80,7 @@ public final class MillraceCommand {
           List.of(
               ClusterCommand.class,
               BrokerCommand.class,
+              ClientsCommand.class,
               BackupCommand.class,
               RestoreCommand.class,
               UserCommand.class,

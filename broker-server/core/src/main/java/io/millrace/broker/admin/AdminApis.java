@@ -40,11 +40,20 @@ public record AdminApis(
   }
 
   private void brokerStatus(RequestContext request, Responder responder) {
-    var header = request.header(BrokerStatusRequest.parser());
-    responder.execute(readers, () -> responder.respond(collectStatus(header)));
+    var header = request.header(BrokerStatusRequest.parser()).toBuilder();
+    header.setMeasureDirectory(header.getMeasureDirectory() && request.scope().canSeeCluster());
+    responder.execute(
+        readers,
+        () -> {
+          var response = collectStatus(header.build());
+          if (header.getMeasureDirectory()) {
+            response.setDirectory(status.directorySizes());
+          }
+          responder.respond(response.build());
+        });
   }
 
-  private BrokerStatusResponse collectStatus(BrokerStatusRequest request) {
+  private BrokerStatusResponse.Builder collectStatus(BrokerStatusRequest request) {
     return BrokerStatusResponse.newBuilder()
         .setClusterId(self.clusterId())
         .setBrokerId(self.id())
@@ -62,8 +71,7 @@ public record AdminApis(
         .setLagsBehindSeveral(status.lag().lagsBehindSeveral())
         .addAllNotices(status.notices(self.id()))
         .addAllReachedLimits(status.reachedLimits())
-        .addAllExpiringCertificates(status.expiringCertificates())
-        .build();
+        .addAllExpiringCertificates(status.expiringCertificates());
   }
 
   private void rebuildReplica(RequestContext request, Responder responder) {

@@ -16,8 +16,10 @@ import io.millrace.broker.cluster.metadata.state.TopicEntry;
 import io.millrace.broker.common.RejectedException;
 import io.millrace.common.ErrorCode;
 import io.millrace.protocol.frame.ApiKind;
+import io.millrace.protocol.message.BareResponse;
 import io.millrace.protocol.message.DecommissionRequest;
 import io.millrace.protocol.message.DecommissionResponse;
+import io.millrace.protocol.message.DemoteRequest;
 import io.millrace.protocol.message.PartitionMove;
 import io.millrace.protocol.message.ReassignAction;
 import io.millrace.protocol.message.ReassignRequest;
@@ -29,14 +31,27 @@ import java.util.TreeMap;
 import java.util.concurrent.CompletableFuture;
 
 /**
- * Handles the operator requests that move replicas between brokers. They only change the target in
- * the metadata. The leader of each Raft group then changes its members.
+ * Handles the operator requests that move replicas or leaders between brokers. They only change the
+ * target in the metadata. The leader of each Raft group then changes its members.
  */
 public record ReassignmentApis(MetadataService metadata) {
 
   public void register(Routes routes) {
     routes.add(ApiKind.DECOMMISSION, this::decommission);
     routes.add(ApiKind.REASSIGN, this::reassign);
+    routes.add(ApiKind.DEMOTE, this::demote);
+  }
+
+  private void demote(RequestContext request, Responder responder) {
+    DemoteRequest header = request.header(DemoteRequest.parser());
+    if (metadata.state().featureLevel() < MetadataState.DEMOTION_FEATURE_LEVEL) {
+      throw new RejectedException(
+          ErrorCode.NOT_READY, "Some brokers cannot be demoted yet. Finish the upgrade first");
+    }
+    var command = MetadataCommands.setDemoted(header.getBroker(), header.getDemoted());
+    responder.respondWhenDone(
+        submit(command, Deadlines.millisFor(header.getContext()))
+            .thenApply(context -> BareResponse.newBuilder().setContext(context).build()));
   }
 
   private void decommission(RequestContext request, Responder responder) {

@@ -4,9 +4,12 @@ import io.micrometer.core.instrument.Meter;
 import io.micrometer.core.instrument.MeterRegistry;
 import io.millrace.broker.api.PartitionMessages;
 import io.millrace.broker.cluster.metadata.MetadataRaftGroup;
+import io.millrace.broker.cluster.metadata.state.BrokerEntry;
 import io.millrace.broker.cluster.metadata.state.TopicEntry;
 import io.millrace.broker.common.RejectedException;
 import io.millrace.broker.credentials.CertificateExpiry;
+import io.millrace.broker.datadir.DataLayout;
+import io.millrace.broker.io.DirectorySize;
 import io.millrace.broker.io.DiskSpace;
 import io.millrace.broker.log.LogConfig;
 import io.millrace.broker.log.LogPrefix;
@@ -25,6 +28,7 @@ import io.millrace.broker.replica.lifecycle.ReplicaManager;
 import io.millrace.broker.time.ClusterClock;
 import io.millrace.common.ErrorCode;
 import io.millrace.protocol.message.BrokerStatusRequest;
+import io.millrace.protocol.message.DirectorySizes;
 import io.millrace.protocol.message.DiskLevel;
 import io.millrace.protocol.message.DiskStatus;
 import io.millrace.protocol.message.ExpiringCertificate;
@@ -36,11 +40,14 @@ import io.millrace.protocol.message.ReplicaStatus;
 import io.millrace.protocol.message.SegmentStatus;
 import io.millrace.protocol.message.TopicSettings;
 import java.io.IOException;
+import java.nio.file.Path;
 import java.time.Instant;
 import java.util.ArrayList;
 import java.util.Comparator;
+import java.util.HashSet;
 import java.util.List;
 import java.util.Optional;
+import java.util.Set;
 import java.util.function.Supplier;
 import java.util.function.UnaryOperator;
 import java.util.stream.Stream;
@@ -51,6 +58,7 @@ import java.util.stream.Stream;
  * <p>Threading: thread-safe. Takes Raft node locks, so it must not run on an event loop.
  */
 public record StatusReport(
+    Path dataDirectory,
     ClusterClock clock,
     MetadataRaftGroup metadataGroup,
     ReplicaManager replicas,
@@ -76,6 +84,12 @@ public record StatusReport(
   public List<String> notices(int localBrokerId) {
     List<String> notices = new ArrayList<>();
     noticeSources.forEach(source -> source.get().ifPresent(notices::add));
+    BrokerEntry self = metadataGroup.state().broker(localBrokerId);
+    if (self != null && self.demoted()) {
+      notices.add(
+          "Broker %d is demoted, and hands over its leaderships. To end that: broker demote %<d --cancel"
+              .formatted(localBrokerId));
+    }
     if (uplink.isRelieved()) {
       notices.add(
           "Broker %d leads fewer partitions for now, because its outgoing link was saturated."
@@ -111,6 +125,9 @@ public record StatusReport(
     String topic = partitions.topicOf(view.spec().name());
     if (topic != null) {
       status.setTopic(topic);
+    }
+    if (request.getMeasureDirectory()) {
+      status.setDirectoryBytes(DirectorySize.of(view.spec().directory()));
     }
     if (view.repair() != null) {
       status.setResync(view.repair().status());
@@ -257,6 +274,21 @@ public record StatusReport(
                     .setExpiresAtMillis(each.time().toEpochMilli())
                     .build())
         .toList();
+  }
+
+  /** Measures the files that belong to no replica. */
+  public DirectorySizes directorySizes() {
+    Path journal = DataLayout.journal(dataDirectory);
+    Path reserve = dataDirectory.resolve(DiskSpace.RESERVE_FILE);
+    Path queueIndex = DataLayout.queueIndex(dataDirectory);
+    Set<Path> named = new HashSet<>(List.of(journal, reserve, queueIndex));
+    replicas.views().forEach(view -> named.add(view.spec().directory()));
+    return DirectorySizes.newBuilder()
+        .setJournalBytes(DirectorySize.of(journal))
+        .setReserveBytes(DirectorySize.of(reserve))
+        .setQueueIndexBytes(DirectorySize.of(queueIndex))
+        .setOtherBytes(DirectorySize.without(dataDirectory, named))
+        .build();
   }
 
   public DiskStatus disk() {

@@ -40,6 +40,9 @@ public interface Connection {
 
   Role role();
 
+  /** Returns where to note who the client is, and what it writes and reads. Thread-safe. */
+  ClientActivity activity();
+
   /** Returns the remote broker's id, or 0 unless the role is PEER. */
   int peerBrokerId();
 

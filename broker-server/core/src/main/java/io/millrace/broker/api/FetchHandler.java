@@ -38,6 +38,7 @@ public record FetchHandler(FetchCoordinator fetches, PartitionLookup partitions)
     Runnable cancel =
         fetch(
             request.header(FetchRequest.parser()),
+            request.connection().activity(),
             (response, data) -> {
               if (!responded.complete(null)) {
                 data.release(); // The connection has just closed.
@@ -64,9 +65,15 @@ public record FetchHandler(FetchCoordinator fetches, PartitionLookup partitions)
    *
    * @throws RejectedException if the request is malformed
    */
-  public Runnable fetch(FetchRequest request, BiConsumer<FetchResponse, FetchedData> done) {
+  public Runnable fetch(
+      FetchRequest request, ClientActivity activity, BiConsumer<FetchResponse, FetchedData> done) {
     FetchParams params = toParams(request);
-    return fetches.fetch(params, data -> done.accept(toResponse(request, params, data), data));
+    return fetches.fetch(
+        params,
+        data -> {
+          activity.read(params, data);
+          done.accept(toResponse(request, params, data), data);
+        });
   }
 
   private FetchParams toParams(FetchRequest request) {

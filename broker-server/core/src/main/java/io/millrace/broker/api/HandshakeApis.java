@@ -68,6 +68,8 @@ public record HandshakeApis(
     if (!hello.getDialedHost().isEmpty()) {
       request.connection().setDialedAddress(dialedAddress(hello));
     }
+    request.connection().activity().setClient("native", hello.getContext().getClientId());
+    request.connection().activity().setSoftware(hello.getClientName());
     if (hello.getContext().getClientId().equals(ClientIds.STATUS)) {
       request.connection().markAsStatusClient();
     }

@@ -110,7 +110,7 @@ public record PeerApis(
       case CLAIM_CHANGES -> command.getClaimChanges().getBroker();
       case REPLICAS_LEFT -> command.getReplicasLeft().getBroker();
       case LOWER_FLOOR -> command.getLowerFloor().getOwn().getReplica().getBroker();
-      case PUBLISH_PARTITIONS, REGISTER_OFFSETS, IMPORT_IMAGE -> 0;
+      case PUBLISH_PARTITIONS, REGISTER_OFFSETS, IMPORT_IMAGE, SET_DEMOTED -> 0;
       case CREATE_TOPIC, ALTER_TOPIC, DELETE_TOPIC, UPDATE_GROUP, REMOVE_GROUP, SET_TARGETS -> 0;
       case SET_FEATURE_LEVEL, SET_DRAINING, FORGET_BROKER, LOSS_ACCEPTED, COMMAND_NOT_SET -> 0;
     };

@@ -112,12 +112,19 @@ public record ProduceHandler(
       return;
     }
     var policyBefore = partition.fsyncPolicy();
+    int size = bytes.remaining();
+    int records = size < BatchHeader.SIZE ? 0 : BatchHeader.recordCount(bytes, 0);
     decompression.append(
         connection,
         partition,
         bytes,
         options,
-        result -> done.accept(toResult(partition, result, policyBefore)));
+        result -> {
+          if (result.status().isOk()) {
+            connection.activity().wrote(partition.id().topicName(), size, records);
+          }
+          done.accept(toResult(partition, result, policyBefore));
+        });
   }
 
   private static ProduceResponse toResponse(List<ProduceResult> results) {

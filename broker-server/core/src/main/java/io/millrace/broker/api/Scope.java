@@ -33,6 +33,11 @@ public interface Scope {
   /** Throws {@link RejectedException} if a producer id belongs to another user. */
   default void requireProducerId(long producerId) {}
 
+  /** Returns whether the caller may see what belongs to no topic or group, such as other users. */
+  default boolean canSeeCluster() {
+    return true;
+  }
+
   default boolean canSeeGroup(String group) {
     return true;
   }

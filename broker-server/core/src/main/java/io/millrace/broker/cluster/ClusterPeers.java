@@ -18,6 +18,7 @@ import java.util.Set;
 import java.util.TreeSet;
 import java.util.UUID;
 import java.util.concurrent.atomic.AtomicInteger;
+import java.util.stream.Collectors;
 
 /**
  * This broker's view of the other brokers. It combines the metadata with the failure detector, and
@@ -120,7 +121,14 @@ public final class ClusterPeers implements BrokerLiveness, AutoCloseable {
         up.put(peer, new LeadershipPolicy.Broker(upMillis(peer), network.symptoms().of(peer)));
       }
     }
-    return new LeadershipPolicy(self, peers.size() + 1, up, network.links().betterConnected());
+    Set<Integer> demoted =
+        metadataGroup.state().brokers().stream()
+            .filter(BrokerEntry::demoted)
+            .map(BrokerEntry::id)
+            .collect(Collectors.toSet());
+    var links = network.links();
+    return new LeadershipPolicy(
+        self, peers.size() + 1, up, links.betterConnected(), links.bridgesPeers(), demoted);
   }
 
   /** Returns how long a peer has been up, or -1. */

@@ -20,6 +20,7 @@ import java.util.Set;
  *
  * <pre>
  * a broker that                            hands over            gets leaders from the balancer
+ * is demoted by an operator                everything            no
  * has a hung disk                          everything*           no
  * has a saturated uplink                   its busy partitions*  no*
  * lags behind several leaders              everything*           no*
@@ -52,13 +53,23 @@ import java.util.Set;
  * they are then the cause. In the worst case it lags only because it is catching up, and hands over
  * leaders that it would have served well. The balancer returns them once the lag has ended.
  *
+ * <p>A demoted broker still stands for election, and takes over from a leader that must go and has
+ * no other successor. So a demotion never costs availability.
+ *
  * @param self this broker
  * @param clusterSize the number of brokers, whether up or down
  * @param brokers the brokers that are up, including this one
  * @param betterConnected the peers that reach every broker that this one does, and one more
+ * @param bridgesPeers whether this broker reaches two peers that do not reach each other
+ * @param demoted the brokers that an operator has moved the leaders off
  */
 public record LeadershipPolicy(
-    int self, int clusterSize, Map<Integer, Broker> brokers, List<Integer> betterConnected) {
+    int self,
+    int clusterSize,
+    Map<Integer, Broker> brokers,
+    List<Integer> betterConnected,
+    boolean bridgesPeers,
+    Set<Integer> demoted) {
 
   /** A broker that has just started is still recovering, so a transfer would be slow. */
   private static final long STABLE_AFTER_MILLIS = 10_000;
@@ -71,6 +82,8 @@ public record LeadershipPolicy(
      * All leaderships. Raft would keep a leader whose disk hangs, because heartbeats need no disk.
      */
     EVERYTHING(500, "The disk is hung"),
+    /** All leaderships, including those that the broker wins later. */
+    DEMOTED(0, "This broker is demoted"),
     BUSY_PARTITIONS(2000, "This broker's outgoing link is saturated"),
     /** All leaderships, because every request waits behind the replication that fills the link. */
     WHILE_LAGGING(2000, "This broker lags behind several leaders"),
@@ -99,11 +112,20 @@ public record LeadershipPolicy(
   public boolean needs(Relief relief) {
     return switch (relief) {
       case EVERYTHING -> standsOut(self, HUNG_DISK);
+      case DEMOTED -> demoted.contains(self);
       case BUSY_PARTITIONS -> has(self, STANDING_QUEUES) && isMinority(SATURATED_UPLINK, HUNG_DISK);
       case WHILE_LAGGING ->
           has(self, LAG_BEHIND_SEVERAL) && isMinority(LAG, SATURATED_UPLINK, HUNG_DISK);
       case METADATA -> !betterConnected.isEmpty();
     };
+  }
+
+  /**
+   * Returns whether a relief applies to the metadata group. A demoted broker keeps that while it
+   * bridges a failed link, because its successor would hand it back.
+   */
+  public boolean includesMetadata(Relief relief) {
+    return relief != Relief.BUSY_PARTITIONS && !(relief == Relief.DEMOTED && bridgesPeers);
   }
 
   /**
@@ -138,7 +160,8 @@ public record LeadershipPolicy(
 
   /** Ignores lag, because the leader that hands over has often caused it. */
   private boolean wouldLeadWell(int broker) {
-    return !has(broker, LOADING)
+    return !demoted.contains(broker)
+        && !has(broker, LOADING)
         && !standsOut(broker, SATURATED_UPLINK)
         && !standsOut(broker, SLOW_DISK);
   }

@@ -21,7 +21,9 @@ public final class EventLog {
   static final int MAX_EVENTS_PER_KIND = 100;
   static final int MAX_MESSAGE_CHARS = 1000;
 
-  private static final Logger AUDIT = LoggerFactory.getLogger("io.millrace.audit");
+  public static final String AUDIT_LOGGER = "io.millrace.audit";
+
+  private static final Logger AUDIT = LoggerFactory.getLogger(AUDIT_LOGGER);
 
   /** The subject of an event. */
   public enum Kind {

@@ -129,6 +129,11 @@ public final class ClusterEvents implements MetadataRaftGroup.Listener, LeaderDi
               "%s decommissioning broker %s",
               command.getSetDraining().getDraining() ? "Started" : "Cancelled",
               command.getSetDraining().getBroker());
+      case SET_DEMOTED ->
+          admin(
+              "%s broker %s",
+              command.getSetDemoted().getDemoted() ? "Demoted" : "Cancelled the demotion of",
+              command.getSetDemoted().getBroker());
       case FORGET_BROKER -> admin("Removed broker %s", command.getForgetBroker().getBroker());
       case LOSS_ACCEPTED -> lossAccepted(command.getLossAccepted());
       case LOWER_FLOOR -> floorLowered(command.getLowerFloor(), before, after);

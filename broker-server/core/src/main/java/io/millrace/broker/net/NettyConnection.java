@@ -3,6 +3,7 @@ package io.millrace.broker.net;
 import static java.util.Objects.requireNonNull;
 
 import com.google.errorprone.annotations.concurrent.GuardedBy;
+import io.millrace.broker.api.ClientActivity;
 import io.millrace.broker.api.Connection;
 import io.millrace.broker.common.Account;
 import io.millrace.broker.common.FatalErrorHandler;
@@ -77,6 +78,7 @@ final class NettyConnection implements Connection {
   private final NetworkConfig config;
   private final ResponseWriter writer;
   private final StallDetector received = new StallDetector();
+  private final ClientActivity activity = new ClientActivity();
   private final String remote;
   private final InetAddress address;
   private final long openedNanos = Platform.current().nanoTime();
@@ -171,6 +173,11 @@ final class NettyConnection implements Connection {
   @Override
   public Role role() {
     return role;
+  }
+
+  @Override
+  public ClientActivity activity() {
+    return activity;
   }
 
   @Override
@@ -364,7 +371,11 @@ final class NettyConnection implements Connection {
     if (role != Role.PEER && inFlightRequests >= config.requestsPerConnection()) {
       pause(REQUESTS);
     }
-    if (role == Role.CLIENT && ++clientRequests % REQUESTS_PER_TURN == 0) {
+    if (role != Role.CLIENT) {
+      return;
+    }
+    activity.requestStarted();
+    if (++clientRequests % REQUESTS_PER_TURN == 0) {
       pause(TURN);
       runOnEventLoop(() -> resume(TURN));
     }

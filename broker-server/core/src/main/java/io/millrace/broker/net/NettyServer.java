@@ -82,6 +82,7 @@ public final class NettyServer implements AutoCloseable {
   private final EventLoopGroup clientLoops;
   private final Set<NettyConnection> connections =
       new ConcurrentSkipListSet<>(Comparator.comparingLong(NettyConnection::id));
+  private final ClientDirectory clients = new ClientDirectory(connections);
   private final List<Channel> listening = new CopyOnWriteArrayList<>();
   private final ExecutorService tlsReadPool;
   private volatile @Nullable ServerTls clientTls;
@@ -234,6 +235,10 @@ public final class NettyServer implements AutoCloseable {
     return shared.admission.reached();
   }
 
+  public ClientDirectory clients() {
+    return clients;
+  }
+
   public int connectionCount() {
     return connections.size();
   }
@@ -291,6 +296,7 @@ public final class NettyServer implements AutoCloseable {
       shared.admission.opened(connection);
       connections.add(connection);
       channel.closeFuture().addListener(closed -> connections.remove(connection));
+      connection.onFinished(() -> clients.onClosed(connection));
       if (sessionStarter != null) {
         connection.requireLogin();
         sessionStarter.accept(connection);

@@ -179,7 +179,7 @@ final class RequestDispatcher extends ChannelInboundHandlerAdapter {
    */
   private long scanBytes(ApiKind kind) {
     return switch (kind) {
-      case GROUP_LIST -> requestBudget.maxShare() / LISTINGS_PER_USER;
+      case GROUP_LIST, CLIENT_LIST -> requestBudget.maxShare() / LISTINGS_PER_USER;
       case GROUP_DELETE -> requestBudget.maxShare() / GROUP_DELETIONS_PER_USER;
       case GROUP_DESCRIBE, OFFSET_FETCH -> requestBudget.maxShare() / GROUP_SCANS_PER_USER;
       default -> 0;

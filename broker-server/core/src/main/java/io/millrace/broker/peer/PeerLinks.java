@@ -65,6 +65,11 @@ public final class PeerLinks {
         .toList();
   }
 
+  /** Returns whether this broker reaches two peers that do not reach each other. */
+  public boolean bridgesPeers() {
+    return reachable().stream().anyMatch(peer -> !reachOf(peer).containsAll(reachable()));
+  }
+
   private Set<Integer> reachOf(int broker) {
     Set<Integer> reach =
         new HashSet<>(broker == self ? reachable() : reported.getOrDefault(broker, List.of()));

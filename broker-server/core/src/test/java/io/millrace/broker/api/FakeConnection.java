@@ -20,6 +20,13 @@ public final class FakeConnection implements Connection {
   Set<String> certificateNames;
   PeerTranscript challenge;
 
+  private final ClientActivity activity = new ClientActivity();
+
+  @Override
+  public ClientActivity activity() {
+    return activity;
+  }
+
   @Override
   public long id() {
     return 1;

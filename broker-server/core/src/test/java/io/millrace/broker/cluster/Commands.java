@@ -121,6 +121,7 @@ public final class Commands {
         version,
         maxFeatureLevel,
         false,
+        false,
         ClientAddresses.NONE,
         "",
         limit);

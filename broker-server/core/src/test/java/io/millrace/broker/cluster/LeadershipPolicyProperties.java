@@ -36,7 +36,12 @@ class LeadershipPolicyProperties {
   private static LeadershipPolicy at(int self, List<Set<Symptom>> symptoms) {
     Map<Integer, Broker> brokers = new HashMap<>();
     symptoms.forEach(each -> brokers.put(brokers.size() + 1, new Broker(60_000, each)));
-    return new LeadershipPolicy(self, brokers.size(), brokers, List.of());
+    return new LeadershipPolicy(self, brokers.size(), brokers, List.of(), false, Set.of());
+  }
+
+  private static LeadershipPolicy demoting(LeadershipPolicy of, int broker, boolean bridgesPeers) {
+    return new LeadershipPolicy(
+        of.self(), of.clusterSize(), of.brokers(), List.of(), bridgesPeers, Set.of(broker));
   }
 
   private static List<Relief> reliefs(LeadershipPolicy policy) {
@@ -59,6 +64,26 @@ class LeadershipPolicyProperties {
             .filter(id -> !reliefs(at(id, cluster)).isEmpty())
             .count();
     assertThat(2 * relieved).isLessThan(cluster.size());
+  }
+
+  @Example
+  void demotedBrokerHandsOverAndIsOnlyTheLastResort() {
+    var healthy = List.of(WELL, WELL, WELL);
+    assertThat(reliefs(demoting(at(2, healthy), 2, false))).containsExactly(Relief.DEMOTED);
+
+    var peer = demoting(at(1, healthy), 2, false);
+    assertThat(reliefs(peer)).isEmpty();
+    assertThat(peer.mayGetLeaders(2)).isFalse();
+    assertThat(peer.successors(List.of(2, 3), Relief.EVERYTHING)).containsExactly(3);
+    assertThat(peer.successors(List.of(2), Relief.EVERYTHING)).containsExactly(2);
+    assertThat(peer.successors(List.of(2), Relief.DEMOTED)).isEmpty();
+  }
+
+  @Example
+  void demotedBrokerKeepsTheMetadataOnlyWhileItBridgesAFailedLink() {
+    var policy = at(2, List.of(WELL, WELL, WELL));
+    assertThat(demoting(policy, 2, false).includesMetadata(Relief.DEMOTED)).isTrue();
+    assertThat(demoting(policy, 2, true).includesMetadata(Relief.DEMOTED)).isFalse();
   }
 
   @Example

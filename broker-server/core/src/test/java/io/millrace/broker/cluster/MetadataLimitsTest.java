@@ -133,6 +133,7 @@ class MetadataLimitsTest {
                 "1",
                 level,
                 false,
+                false,
                 ClientAddresses.NONE,
                 "",
                 partitions)));

@@ -1,6 +1,7 @@
 package io.millrace.broker.partition;
 
 import io.micrometer.core.instrument.simple.SimpleMeterRegistry;
+import io.millrace.broker.api.ClientActivity;
 import io.millrace.broker.api.FetchHandler;
 import io.millrace.broker.common.ByteBudget;
 import io.millrace.broker.fetch.FetchCoordinator;
@@ -118,6 +119,7 @@ public final class FetchFixture implements AutoCloseable {
         new FetchHandler(coordinator, this::find)
             .fetch(
                 request.build(),
+                new ClientActivity(),
                 (header, response) -> {
                   // Throws on a control batch, which leaves the fetch without a response.
                   response.slices().forEach(FetchFixture::baseOffsets);

@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
 import io.micrometer.core.instrument.simple.SimpleMeterRegistry;
+import io.millrace.broker.api.ClientActivity;
 import io.millrace.broker.api.FetchHandler;
 import io.millrace.broker.common.ByteBudget;
 import io.millrace.broker.common.Status;
@@ -82,7 +83,7 @@ class LongPollRaceTest {
       request.addPartitions(partitions.get(i).from(positions[i]));
     }
     return new FetchHandler(coordinator, (topic, partition) -> partitions.get(partition).partition)
-        .fetch(request.build(), (header, data) -> done.accept(data));
+        .fetch(request.build(), new ClientActivity(), (header, data) -> done.accept(data));
   }
 
   /** Fetches in a loop until it has seen every record. */

@@ -5,6 +5,7 @@
 
 import { html, render, useEffect, useState } from './preact.js';
 import { useApi } from './api.js';
+import { Clients } from './clients.js';
 import { ConsumersPage, GroupPage, QueuePage } from './consumers.js';
 import { plural, sum, time } from './format.js';
 import { useBacklog, useThroughput } from './history.js';
@@ -19,6 +20,7 @@ const TABS = {
   'Topics': { topics: TopicsPage, topic: TopicPage, partition: PartitionPage },
   'Consumers': { consumers: ConsumersPage, group: GroupPage, queue: QueuePage },
   'Dead letters': { 'dead-letters': DeadLettersPage },
+  'Clients': { clients: Clients },
   'Events': { events: EventsPage },
 };
 const PAGES = new Map(Object.values(TABS).flatMap(Object.entries));

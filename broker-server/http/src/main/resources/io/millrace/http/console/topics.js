@@ -1,6 +1,7 @@
 import { html, useState } from './preact.js';
 import { SendRecord } from './actions.js';
 import { Chart } from './chart.js';
+import { Clients } from './clients.js';
 import { bytes, constant, count, duration, sum } from './format.js';
 import { ReplicaGrid } from './grid.js';
 import { Records } from './records.js';
@@ -78,6 +79,7 @@ export function TopicPage({ params: { name }, cluster, throughput }) {
         names=${[name]} />
     </div>
     <${ReplicaGrid} topics=${[topic]} brokers=${cluster.brokers} />
+    <${Clients} topic=${name} />
     <${Records} topic=${topic} />
     <${Card} title="Partitions"><${Table} columns=${columns} rows=${partitions} /><//>`;
 }

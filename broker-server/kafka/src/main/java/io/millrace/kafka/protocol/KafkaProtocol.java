@@ -25,6 +25,7 @@ import java.util.concurrent.atomic.AtomicReference;
 import java.util.function.IntSupplier;
 import org.apache.kafka.common.errors.ApiException;
 import org.apache.kafka.common.errors.UnsupportedVersionException;
+import org.apache.kafka.common.message.ApiVersionsRequestData;
 import org.apache.kafka.common.message.ApiVersionsResponseData;
 import org.apache.kafka.common.message.ApiVersionsResponseData.FinalizedFeatureKey;
 import org.apache.kafka.common.message.ApiVersionsResponseData.SupportedFeatureKey;
@@ -90,8 +91,17 @@ public final class KafkaProtocol implements OrderedProtocol {
     this.budget = budget;
     this.clusterSize = clusterSize;
     this.meters = meters;
-    apis.add(ApiKeys.API_VERSIONS, 0, 4, request -> completedFuture(withFeatures(apis.describe())));
+    apis.add(ApiKeys.API_VERSIONS, 0, 4, this::apiVersions);
     login.register(apis);
+  }
+
+  /** From version 3, the request names the client's software (KIP-511). */
+  private CompletableFuture<ApiVersionsResponseData> apiVersions(
+      KafkaRequest<ApiVersionsRequestData> request) {
+    String software =
+        request.data().clientSoftwareName() + " " + request.data().clientSoftwareVersion();
+    request.connection().activity().setSoftware(software.strip());
+    return completedFuture(withFeatures(apis.describe()));
   }
 
   @Override
@@ -175,6 +185,7 @@ public final class KafkaProtocol implements OrderedProtocol {
       boolean pipelined) {
     var admitted = new AtomicReference<CompletableFuture<?>>(completedFuture(null));
     String clientId = Objects.toString(header.clientId(), "");
+    connection.activity().setClient("kafka", clientId);
     var decoded =
         new KafkaRequest<>(
             request.data(), header.apiVersion(), clientId, connection, caller, admitted::set);

@@ -76,7 +76,12 @@ public record FetchApi(BrokerServices broker, Partitions partitions) {
             data.minBytes() > 0 ? waitMillis : 0,
             UNLIMITED,
             UNLIMITED);
-    return read(params).thenApply(fetched -> toResponse(data, leaders, fetched));
+    return read(params)
+        .thenApply(
+            fetched -> {
+              request.connection().activity().read(params, fetched);
+              return toResponse(data, leaders, fetched);
+            });
   }
 
   private Partitions.Leader leader(KafkaRequest<?> request, FetchTopic topic, FetchPartition item) {

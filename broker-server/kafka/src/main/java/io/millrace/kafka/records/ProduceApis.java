@@ -6,6 +6,7 @@ import com.google.protobuf.ByteString;
 import io.millrace.auth.Authorizer;
 import io.millrace.auth.Permission;
 import io.millrace.broker.BrokerServices;
+import io.millrace.broker.api.ClientActivity;
 import io.millrace.broker.api.PartitionMessages;
 import io.millrace.broker.api.PartitionWrites;
 import io.millrace.broker.cluster.Deadlines;
@@ -116,7 +117,8 @@ public final class ProduceApis {
           continue;
         }
         Target target = new Target(topic.name(), item.index(), id, recordErrors);
-        var write = new BatchWrite(target, topicId, batch, options);
+        var write =
+            new BatchWrite(target, topicId, batch, options, request.connection().activity());
         batches.add(write);
         writes.add(write.response, error -> toResult(target, ErrorCode.of(error.getCode()), null));
       }
@@ -152,13 +154,20 @@ public final class ProduceApis {
     private final ByteString topicId;
     private final ByteBuffer received;
     private final AppendOptions options;
+    private final ClientActivity activity;
     private @Nullable Partition partition;
     private ByteBuffer batch = ByteBuffer.allocate(0);
 
     /** Whether the last attempt has lacked only room, so that its copy is valid. */
     private boolean validated;
 
-    BatchWrite(Target target, ByteString topicId, ByteBuffer received, AppendOptions options) {
+    BatchWrite(
+        Target target,
+        ByteString topicId,
+        ByteBuffer received,
+        AppendOptions options,
+        ClientActivity activity) {
+      this.activity = activity;
       this.target = target;
       this.topicId = topicId;
       this.received = received;
@@ -225,6 +234,9 @@ public final class ProduceApis {
 
     @Override
     public void finish(AppendResult result) {
+      if (result.status().isOk()) {
+        activity.wrote(target.topic, batch.limit(), BatchHeader.recordCount(batch, 0));
+      }
       if (partition == null) {
         response.complete(toResult(target, result.status().code(), null));
       } else {

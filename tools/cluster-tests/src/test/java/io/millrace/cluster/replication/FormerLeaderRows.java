@@ -115,7 +115,7 @@ final class FormerLeaderRows {
     return switch (kind) {
       case HELLO, PEER_HELLO, PEER_PROOF -> List.of(local("", "a handshake needs no leader"));
       case AUTHENTICATE, METADATA, USER_LIST, QUEUE_LIST -> List.of(local("", ANY_BROKER));
-      case BROKER_STATUS, NETWORK_FAULTS -> List.of(local("", OWN_STATE));
+      case BROKER_STATUS, NETWORK_FAULTS, CLIENT_LIST, LOG_LEVEL -> List.of(local("", OWN_STATE));
 
       case PRODUCE -> List.of(rejects("batches { $id $batch }"));
       case FETCH ->
@@ -203,6 +203,7 @@ final class FormerLeaderRows {
               rejects("action: REASSIGN_APPLY partitions { topic: $topic to: [3, 2, 1] }"),
               local("action: REASSIGN_PLAN", ANY_BROKER));
       case DECOMMISSION -> List.of(rejects("broker: 2 action: DECOMMISSION_CANCEL"));
+      case DEMOTE -> List.of(rejects("broker: 2"));
       case REBUILD_REPLICA -> List.of(needsPeers("topic: $topic").on("rebuilt"));
       case RECOVER_GROUP -> List.of(needsPeers("topic: $topic seen: true"));
       case PARTITION_DIGESTS ->

@@ -84,6 +84,9 @@ class AuthorizationIT {
       NETWORK_FAULTS | ADMIN CLUSTER | action: FAULTS_READ
       REASSIGN | ADMIN CLUSTER | action: REASSIGN_PLAN
       DECOMMISSION | ADMIN CLUSTER | broker: 9
+      DEMOTE | ADMIN CLUSTER | broker: 9
+      LOG_LEVEL | ADMIN CLUSTER | logger: 'ROOT'
+      CLIENT_LIST | READ TOPIC t | topic: 't'
       REBUILD_REPLICA | ADMIN CLUSTER | topic: 'missing'
       RECOVER_GROUP | ADMIN CLUSTER | topic: 'missing'
       PARTITION_DIGESTS | ADMIN CLUSTER | group: 'meta' from_index: 1 next_index: 2 entries_each: 1
@@ -100,6 +103,8 @@ class AuthorizationIT {
       METADATA | READ CLUSTER | | hidden
       BROKER_STATUS | READ TOPIC hid* | | hidden
       BROKER_STATUS | READ CLUSTER | | gauges
+      BROKER_STATUS | READ CLUSTER | measure_directory: true | directory_bytes
+      CLIENT_LIST | READ CLUSTER | | "admin"
       GROUP_LIST | READ GROUP hidden | | hidden
       GROUP_DESCRIBE | READ TOPIC hidden | group: 'known' | hidden-key
       OFFSET_FETCH | READ GROUP hidden | partitions { ID } | hidden
@@ -115,7 +120,7 @@ class AuthorizationIT {
 
   /** Any ACL on a resource allows these, so read and write are interchangeable. */
   private static final Set<ApiKind> DESCRIBING =
-      Set.of(ApiKind.METADATA, ApiKind.LIST_OFFSETS, ApiKind.OFFSET_FETCH);
+      Set.of(ApiKind.METADATA, ApiKind.LIST_OFFSETS, ApiKind.OFFSET_FETCH, ApiKind.CLIENT_LIST);
 
   private static final AtomicInteger USERS = new AtomicInteger();
 

@@ -15,6 +15,8 @@ import io.millrace.tools.cli.BaseCommand;
 import io.millrace.tools.cli.CommandException;
 import io.millrace.tools.cli.Subcommand;
 import io.millrace.tools.cli.UsageException;
+import io.millrace.tools.operate.DemoteCommand;
+import io.millrace.tools.operate.LogLevelCommand;
 import io.millrace.tools.partition.DecommissionCommand;
 import java.io.IOException;
 import java.nio.file.Files;
@@ -31,8 +33,13 @@ import picocli.CommandLine.Parameters;
 /** {@code millrace broker}: runs one broker from its own configuration file. */
 @Command(
     name = "broker",
-    description = "Format, run or decommission one broker of a multi-machine cluster.",
-    subcommands = {BrokerCommand.Format.class, DecommissionCommand.class})
+    description = "Format, run, demote or decommission a broker, or change its log level.",
+    subcommands = {
+      BrokerCommand.Format.class,
+      DecommissionCommand.class,
+      DemoteCommand.class,
+      LogLevelCommand.class
+    })
 public final class BrokerCommand extends BaseCommand {
 
   static final class ConfigFile {

@@ -1,5 +1,6 @@
 package io.millrace.tools.local;
 
+import io.millrace.broker.io.DirectorySize;
 import io.millrace.client.MillraceClient;
 import io.millrace.inspect.Calls;
 import io.millrace.inspect.ClusterHealth;
@@ -12,7 +13,6 @@ import io.millrace.tools.cli.ClusterFile.Member;
 import io.millrace.tools.cli.CommandException;
 import io.millrace.tools.cli.DryRun;
 import io.millrace.tools.cli.Plan;
-import java.io.File;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.time.Duration;
@@ -20,7 +20,6 @@ import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
-import java.util.stream.Stream;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Option;
@@ -131,19 +130,11 @@ public final class ClusterCommand extends BaseCommand {
   void wipe(@Mixin BrokerId broker, @Mixin DryRun dryRun) throws IOException, InterruptedException {
     cluster().checkWipe(broker.id);
     Path data = context.home().dataDirectory(broker.id);
-    String before = Formats.bytes(sizeOf(data.toFile()));
+    String before = Formats.bytes(DirectorySize.of(data));
     if (!dryRun.stops(context, new Plan().add(data.toString(), "files", before, null))) {
       cluster().wipe(broker.id);
       report(broker.id, "wiped", "start");
     }
-  }
-
-  /** Unlike {@code Files.walk}, this passes over an unreadable directory such as lost+found. */
-  private static long sizeOf(File file) {
-    File[] children = file.listFiles();
-    return children == null
-        ? file.length()
-        : Stream.of(children).mapToLong(ClusterCommand::sizeOf).sum();
   }
 
   @Command(

@@ -22,6 +22,7 @@ import java.util.TreeMap;
 import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.Function;
+import java.util.function.ToLongFunction;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
@@ -30,7 +31,8 @@ import picocli.CommandLine.Parameters;
 @Command(
     name = "sizes",
     description = {
-      "Show disk usage per topic, or per replica of one topic.",
+      "Show disk usage per topic, largest first, and per broker; or per replica of one topic.",
+      "BYTES is the log. DIRECTORY BYTES adds its indexes, checkpoints and quarantined files.",
       "DIRECTORY is relative to the broker's data.dir, or absolute for a local cluster.",
       "Exits with code 1 if a broker is unreachable."
     })
@@ -51,10 +53,14 @@ final class SizesCommand extends ClientCommand {
     }
     UUID topicId = topic == null ? null : Topics.existing(admin(), topic, requestTimeout()).id();
     var unreachable = new ArrayList<Integer>();
-    List<BrokerReplica> held = fetchReplicas(unreachable);
+    List<BrokerStatusResponse> brokers = fetchStatus(unreachable);
+    List<BrokerReplica> held = replicasOf(brokers);
     var fields = new LinkedHashMap<String, Object>();
     if (topicId == null) {
       fields.put("topics", topicRows(held));
+      if (brokers.stream().anyMatch(BrokerStatusResponse::hasDirectory)) {
+        fields.put("brokers", brokerRows(brokers));
+      }
     } else {
       held.removeIf(each -> !each.status().getTopic().equals(topic));
       fields.put("topic", topic);
@@ -73,23 +79,32 @@ final class SizesCommand extends ClientCommand {
     failIf(!unreachable.isEmpty());
   }
 
-  private List<BrokerReplica> fetchReplicas(List<Integer> unreachable) throws InterruptedException {
+  private List<BrokerStatusResponse> fetchStatus(List<Integer> unreachable)
+      throws InterruptedException {
     var responses = new TreeMap<Integer, CompletableFuture<BrokerStatusResponse>>();
     ClusterDescription cluster = await(admin().describeCluster());
     for (ClusterDescription.Broker broker : cluster.brokers()) {
-      responses.put(broker.id(), operations().brokerStatus(broker.id(), segments ? topic : ""));
+      responses.put(broker.id(), operations().measureDirectory(broker.id(), segments ? topic : ""));
     }
-    var held = new ArrayList<BrokerReplica>();
+    var brokers = new ArrayList<BrokerStatusResponse>();
     for (Map.Entry<Integer, CompletableFuture<BrokerStatusResponse>> response :
         responses.entrySet()) {
       try {
-        await(response.getValue())
-            .getReplicasList()
-            .forEach(status -> held.add(new BrokerReplica(response.getKey(), status)));
+        brokers.add(await(response.getValue()));
       } catch (MillraceException e) {
         unreachable.add(response.getKey());
         progress().step("Broker " + response.getKey() + " is unreachable: " + e.getMessage());
       }
+    }
+    return brokers;
+  }
+
+  private static List<BrokerReplica> replicasOf(List<BrokerStatusResponse> brokers) {
+    var held = new ArrayList<BrokerReplica>();
+    for (BrokerStatusResponse broker : brokers) {
+      broker
+          .getReplicasList()
+          .forEach(status -> held.add(new BrokerReplica(broker.getBrokerId(), status)));
     }
     held.sort(
         Comparator.comparing((BrokerReplica each) -> each.status().getTopic())
@@ -98,25 +113,76 @@ final class SizesCommand extends ClientCommand {
     return held;
   }
 
-  /** Returns one row per topic, including the metadata log. */
+  /** Returns one row per topic, including the metadata log, with the largest first. */
   static Rows topicRows(List<BrokerReplica> held) {
-    var rows = Rows.of("topic", "partitions", "replicas", "segments", "bytes", "leaderBytes");
+    var rows =
+        Rows.of(
+            "topic",
+            "partitions",
+            "replicas",
+            "segments",
+            "bytes",
+            "leaderBytes",
+            "directoryBytes");
     var byTopic = new LinkedHashMap<String, List<BrokerReplica>>();
     for (BrokerReplica each : held) {
       byTopic.computeIfAbsent(each.status().getTopic(), name -> new ArrayList<>()).add(each);
     }
-    byTopic.forEach(
-        (name, all) ->
-            rows.add(
-                name.isEmpty() ? "(metadata)" : name,
-                all.stream().map(each -> each.status().getPartition()).distinct().count(),
-                all.size(),
-                all.stream().mapToInt(each -> each.status().getSegments()).sum(),
-                all.stream().mapToLong(each -> each.status().getBytes()).sum(),
-                all.stream()
-                    .filter(SizesCommand::leads)
-                    .mapToLong(each -> each.status().getBytes())
-                    .sum()));
+    List<List<BrokerReplica>> topics = new ArrayList<>(byTopic.values());
+    topics.sort(Comparator.comparingLong(all -> -sum(all, SizesCommand::size)));
+    for (List<BrokerReplica> all : topics) {
+      String name = all.get(0).status().getTopic();
+      boolean measured = all.stream().allMatch(each -> each.status().hasDirectoryBytes());
+      rows.add(
+          name.isEmpty() ? "(metadata)" : name,
+          all.stream().map(each -> each.status().getPartition()).distinct().count(),
+          all.size(),
+          all.stream().mapToInt(each -> each.status().getSegments()).sum(),
+          sum(all, ReplicaStatus::getBytes),
+          sum(all.stream().filter(SizesCommand::leads).toList(), ReplicaStatus::getBytes),
+          measured ? sum(all, ReplicaStatus::getDirectoryBytes) : null);
+    }
+    return rows;
+  }
+
+  /** The directory is measured only for a user who may read the cluster. */
+  private static long size(ReplicaStatus replica) {
+    return replica.hasDirectoryBytes() ? replica.getDirectoryBytes() : replica.getBytes();
+  }
+
+  private static long sum(List<BrokerReplica> replicas, ToLongFunction<ReplicaStatus> value) {
+    return replicas.stream().map(BrokerReplica::status).mapToLong(value).sum();
+  }
+
+  /** Returns one row per measured data directory, whose parts add up to its total. */
+  private static Rows brokerRows(List<BrokerStatusResponse> brokers) {
+    var rows =
+        Rows.of(
+            "broker",
+            "replicaBytes",
+            "journalBytes",
+            "reserveBytes",
+            "queueIndexBytes",
+            "otherBytes",
+            "totalBytes",
+            "freeBytes");
+    for (var broker : brokers.stream().filter(BrokerStatusResponse::hasDirectory).toList()) {
+      long replicas = broker.getReplicasList().stream().mapToLong(SizesCommand::size).sum();
+      long journal = broker.getDirectory().getJournalBytes();
+      long reserve = broker.getDirectory().getReserveBytes();
+      long queueIndex = broker.getDirectory().getQueueIndexBytes();
+      long other = broker.getDirectory().getOtherBytes();
+      long total = replicas + journal + reserve + queueIndex + other;
+      rows.add(
+          broker.getBrokerId(),
+          replicas,
+          journal,
+          reserve,
+          queueIndex,
+          other,
+          total,
+          broker.getDisk().getFreeBytes());
+    }
     return rows;
   }
 

@@ -6,6 +6,7 @@ import io.millrace.protocol.message.ReplicaRole;
 import io.millrace.protocol.message.ReplicaStatus;
 import io.millrace.protocol.message.SegmentStatus;
 import io.millrace.tools.topic.SizesCommand.BrokerReplica;
+import java.util.Arrays;
 import java.util.List;
 import org.junit.jupiter.api.Test;
 
@@ -49,10 +50,11 @@ class SizesCommandTest {
   private static final List<BrokerReplica> ORDERS = HELD.subList(1, HELD.size());
 
   @Test
-  void topicsAreSummedUp() {
+  void topicsAreSummedUpWithTheLargestFirst() {
     assertThat(SizesCommand.topicRows(HELD).lines())
         .containsExactly(
-            List.of("(metadata)", 1L, 1, 2, 400L, 0L), List.of("orders", 2L, 3, 6, 4900L, 4000L));
+            Arrays.asList("orders", 2L, 3, 6, 4900L, 4000L, null),
+            Arrays.asList("(metadata)", 1L, 1, 2, 400L, 0L, null));
   }
 
   @Test

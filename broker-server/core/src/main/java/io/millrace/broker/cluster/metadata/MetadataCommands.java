@@ -19,6 +19,7 @@ import io.millrace.broker.cluster.message.PartitionTarget;
 import io.millrace.broker.cluster.message.PublishPartitions;
 import io.millrace.broker.cluster.message.ReplicaReport;
 import io.millrace.broker.cluster.message.ReplicasLeft;
+import io.millrace.broker.cluster.message.SetDemoted;
 import io.millrace.broker.cluster.message.SetDraining;
 import io.millrace.broker.cluster.message.SetFeatureLevel;
 import io.millrace.broker.cluster.message.SetTargets;
@@ -157,6 +158,11 @@ public final class MetadataCommands {
   public static MetadataCommand setDraining(int broker, boolean draining) {
     var change = SetDraining.newBuilder().setBroker(broker).setDraining(draining);
     return MetadataCommand.newBuilder().setSetDraining(change).build();
+  }
+
+  public static MetadataCommand setDemoted(int broker, boolean demoted) {
+    var change = SetDemoted.newBuilder().setBroker(broker).setDemoted(demoted);
+    return MetadataCommand.newBuilder().setSetDemoted(change).build();
   }
 
   public static MetadataCommand forgetBroker(int broker) {

@@ -102,7 +102,7 @@ public final class LeaderTransfers implements AutoCloseable {
 
   /** Returns whether any transfer has begun. */
   private boolean handOver(LeadershipPolicy policy, Relief relief) {
-    boolean metadata = relief != Relief.BUSY_PARTITIONS && transferMetadata(policy, relief);
+    boolean metadata = policy.includesMetadata(relief) && transferMetadata(policy, relief);
     int led = relief == Relief.METADATA ? 0 : beginTransfers(policy, relief).size();
     if (led == 0 && !metadata) {
       return false;

@@ -76,7 +76,7 @@ class LeaderBalancerTest {
       up.put(id, new LeadershipPolicy.Broker(60_000, symptoms));
     }
     up.keySet().removeAll(cluster.unreachable);
-    return new LeadershipPolicy(1, 3, up, List.of());
+    return new LeadershipPolicy(1, 3, up, List.of(), false, Set.of());
   }
 
   private CompletableFuture<ProposalOutcome> commit(

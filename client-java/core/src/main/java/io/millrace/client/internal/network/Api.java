@@ -8,6 +8,7 @@ import io.millrace.protocol.message.AuthenticateResponse;
 import io.millrace.protocol.message.BareResponse;
 import io.millrace.protocol.message.BrokerStatusResponse;
 import io.millrace.protocol.message.ClaimResponse;
+import io.millrace.protocol.message.ClientListResponse;
 import io.millrace.protocol.message.CommitResponse;
 import io.millrace.protocol.message.CreateTopicResponse;
 import io.millrace.protocol.message.DecommissionResponse;
@@ -21,6 +22,7 @@ import io.millrace.protocol.message.GroupListResponse;
 import io.millrace.protocol.message.HelloResponse;
 import io.millrace.protocol.message.InitProducerIdResponse;
 import io.millrace.protocol.message.ListOffsetsResponse;
+import io.millrace.protocol.message.LogLevelResponse;
 import io.millrace.protocol.message.MetadataResponse;
 import io.millrace.protocol.message.NetworkFaultsResponse;
 import io.millrace.protocol.message.OffsetFetchResponse;
@@ -79,6 +81,9 @@ public record Api<R extends Message>(ApiKind kind, Effect effect) {
   public static final Api<BareResponse> BACKUP = readOnly(ApiKind.BACKUP);
   public static final Api<BareResponse> RESTORE = idempotent(ApiKind.RESTORE);
   public static final Api<DecommissionResponse> DECOMMISSION = idempotent(ApiKind.DECOMMISSION);
+  public static final Api<BareResponse> DEMOTE = idempotent(ApiKind.DEMOTE);
+  public static final Api<ClientListResponse> CLIENT_LIST = readOnly(ApiKind.CLIENT_LIST);
+  public static final Api<LogLevelResponse> LOG_LEVEL = idempotent(ApiKind.LOG_LEVEL);
   public static final Api<RebuildReplicaResponse> REBUILD_REPLICA =
       idempotent(ApiKind.REBUILD_REPLICA);
   public static final Api<RecoverGroupResponse> RECOVER_GROUP = once(ApiKind.RECOVER_GROUP);

@@ -10,6 +10,7 @@ import org.jspecify.annotations.Nullable;
  * @param incarnation id of its data directory, which changes when the disk is replaced
  * @param maxFeatureLevel highest feature level that its software supports
  * @param draining whether it is being decommissioned
+ * @param demoted whether an operator has moved the leaders off it
  * @param rack its {@code broker.rack}, or empty
  * @param maxPartitions the number of replicas that it can host, or {@link #UNKNOWN_LIMIT}
  */
@@ -21,6 +22,7 @@ public record BrokerEntry(
     String version,
     int maxFeatureLevel,
     boolean draining,
+    boolean demoted,
     ClientAddresses addresses,
     String rack,
     int maxPartitions) {
@@ -29,6 +31,14 @@ public record BrokerEntry(
   public static final int UNKNOWN_LIMIT = 0;
 
   public BrokerEntry draining(boolean drains) {
+    return with(drains, demoted);
+  }
+
+  public BrokerEntry demoted(boolean isDemoted) {
+    return with(draining, isDemoted);
+  }
+
+  private BrokerEntry with(boolean drains, boolean isDemoted) {
     return new BrokerEntry(
         id,
         incarnation,
@@ -37,6 +47,7 @@ public record BrokerEntry(
         version,
         maxFeatureLevel,
         drains,
+        isDemoted,
         addresses,
         rack,
         maxPartitions);

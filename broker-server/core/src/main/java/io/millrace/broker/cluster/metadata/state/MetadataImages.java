@@ -86,6 +86,7 @@ public final class MetadataImages {
         .setVersion(broker.version())
         .setMaxFeatureLevel(broker.maxFeatureLevel())
         .setDraining(broker.draining())
+        .setDemoted(broker.demoted())
         .setMaxPartitions(broker.maxPartitions())
         .build();
   }
@@ -99,6 +100,7 @@ public final class MetadataImages {
         image.getVersion(),
         image.getMaxFeatureLevel(),
         image.getDraining(),
+        image.getDemoted(),
         ClientAddresses.parse(
             image.getKafkaAddress(), image.getForwardedAddress(), image.getKafkaForwardedAddress()),
         image.getRack(),

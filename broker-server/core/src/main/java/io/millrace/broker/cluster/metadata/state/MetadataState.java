@@ -62,8 +62,11 @@ public record MetadataState(
   /** The level from which all brokers apply {@code LowerFloor}. */
   public static final int FLOOR_FEATURE_LEVEL = 6;
 
+  /** The level from which all brokers apply {@code SetDemoted}. */
+  public static final int DEMOTION_FEATURE_LEVEL = 7;
+
   /** The highest level that this version supports. */
-  public static final int MAX_FEATURE_LEVEL = FLOOR_FEATURE_LEVEL;
+  public static final int MAX_FEATURE_LEVEL = DEMOTION_FEATURE_LEVEL;
 
   /** Producer id 0 means "absent" on the wire. */
   public static final long FIRST_PRODUCER_ID = 1;

@@ -4,6 +4,7 @@ import static java.util.Objects.requireNonNull;
 
 import io.millrace.broker.cluster.message.ForgetBroker;
 import io.millrace.broker.cluster.message.RegisterBroker;
+import io.millrace.broker.cluster.message.SetDemoted;
 import io.millrace.broker.cluster.message.SetDraining;
 import io.millrace.broker.cluster.metadata.state.BrokerEntry;
 import io.millrace.broker.cluster.metadata.state.ClientAddresses;
@@ -72,6 +73,7 @@ final class BrokerTransitions {
             command.getVersion(),
             command.getMaxFeatureLevel(),
             previous != null && previous.draining(),
+            previous != null && previous.demoted(),
             ClientAddresses.parse(
                 command.getKafkaAddress(),
                 command.getForwardedAddress(),
@@ -176,15 +178,31 @@ final class BrokerTransitions {
   }
 
   static void setDraining(MetadataState state, Draft draft, SetDraining command) {
-    int id = command.getBroker();
-    if (state.broker(id) == null) {
+    BrokerEntry broker = requireBroker(state, command.getBroker());
+    if (command.getDraining()) {
+      requireEnoughBrokersWithout(state, broker.id());
+    }
+    draft.brokers.put(broker.id(), broker.draining(command.getDraining()));
+  }
+
+  static void setDemoted(MetadataState state, Draft draft, SetDemoted command) {
+    BrokerEntry broker = requireBroker(state, command.getBroker());
+    draft.brokers.put(broker.id(), broker.demoted(command.getDemoted()));
+    if (command.getDemoted()
+        && draft.brokers.values().stream().allMatch(each -> each.demoted() || each.draining())) {
+      throw new RejectedException(
+          "no other broker could take the leaders of broker %d; add one, or cancel its demotion",
+          broker.id());
+    }
+  }
+
+  private static BrokerEntry requireBroker(MetadataState state, int id) {
+    BrokerEntry broker = state.broker(id);
+    if (broker == null) {
       throw new RejectedException(
           "there is no broker %d in this cluster; see `cluster status`", id);
     }
-    if (command.getDraining()) {
-      requireEnoughBrokersWithout(state, id);
-    }
-    draft.brokers.put(id, state.existingBroker(id).draining(command.getDraining()));
+    return broker;
   }
 
   private static void requireEnoughBrokersWithout(MetadataState state, int id) {

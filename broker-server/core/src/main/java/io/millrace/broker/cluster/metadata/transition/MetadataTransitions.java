@@ -95,6 +95,7 @@ public final class MetadataTransitions {
           result.setMetadataGeneration(
               BrokerTransitions.register(state, draft, command.getRegisterBroker()));
       case SET_DRAINING -> BrokerTransitions.setDraining(state, draft, command.getSetDraining());
+      case SET_DEMOTED -> BrokerTransitions.setDemoted(state, draft, command.getSetDemoted());
       case FORGET_BROKER -> BrokerTransitions.forget(state, draft, command.getForgetBroker());
       case REPLICAS_STARTED ->
           ReplicaTransitions.started(state, draft, command.getReplicasStarted());

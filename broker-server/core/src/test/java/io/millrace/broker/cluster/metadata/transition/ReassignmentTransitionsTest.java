@@ -56,6 +56,21 @@ class ReassignmentTransitionsTest {
     assertThat(MetadataState.EMPTY.restore(metadata.truth().image())).isEqualTo(metadata.truth());
   }
 
+  @Test
+  void demotionOutlastsARestartAndSparesTheLastBroker() {
+    for (int id = 1; id <= 4; id++) {
+      commit(MetadataCommands.setDemoted(id, true));
+    }
+    commit(register(4, FakeCluster.incarnation(4), false));
+
+    assertThat(rejection(MetadataCommands.setDemoted(5, true), ErrorCode.REJECTED))
+        .contains("no other broker");
+    assertThat(rejection(MetadataCommands.setDemoted(9, true), ErrorCode.REJECTED))
+        .contains("no broker 9");
+    commit(MetadataCommands.setDemoted(4, false));
+    commit(MetadataCommands.setDemoted(5, true));
+  }
+
   private String rejection(MetadataCommand command, ErrorCode code) {
     MetadataState before = metadata.truth();
     MetadataResult result = metadata.commit(command);
