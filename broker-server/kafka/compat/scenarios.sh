@@ -305,66 +305,93 @@ END
   eventually has_changes '1:r:tea 1:u:jam 2:c:rye 2:d 2:tombstone'
 }
 
-# mirror FROM TO: MirrorMaker 2 copies a topic, its configs and a group from one cluster to another.
-# Only the settings for group offsets and the intervals differ from its defaults. One node of Kafka
-# cannot hold the default number of replicas, so they are lowered for such a target.
-mirror() {
-  local from=$1 to=$2 copy=from.$NAME
-  cat >"$WORK/mirror.properties" <<END
-clusters=from,to
-from.bootstrap.servers=$from
-to.bootstrap.servers=$to
-from->to.enabled=true
-from->to.topics=$NAME
-from->to.groups=$NAME
-sync.group.offsets.enabled=true
-offset.lag.max=0
-sync.group.offsets.interval.seconds=2
-emit.checkpoints.interval.seconds=2
-sync.topic.configs.interval.seconds=2
-refresh.topics.interval.seconds=5
-refresh.groups.interval.seconds=5
-END
-  if (($(kcat -L -b "$to" | grep -c '^  broker ') == 1)); then
-    printf 'from->to.%s=1\n' replication.factor {checkpoints,heartbeats}.topic.replication.factor
-    printf 'to.%s.storage.replication.factor=1\n' config offset status
-  fi >>"$WORK/mirror.properties"
-  if (($(kcat -L -b "$from" | grep -c '^  broker ') == 1)); then
-    echo 'from->to.offset-syncs.topic.replication.factor=1'
-    echo 'to->from.heartbeats.topic.replication.factor=1'
-    printf 'from.%s.storage.replication.factor=1\n' config offset status
-  fi >>"$WORK/mirror.properties"
+# from_guide LANGUAGE: prints the code blocks in that language of the guide's section on migration.
+from_guide() {
+  sed -n '/^## Migrating from and to Kafka/,/^## /p' ../../../docs/guides/kafka.md |
+    sed -n "/^\`\`\`$1\$/,/^\`\`\`/{/^\`\`\`/!p}" | grep .
+}
 
-  BOOTSTRAP=$from
+# mirror OLD NEW: MirrorMaker 2 copies a topic, its configs and a group from one cluster to another.
+# It runs the guide's file, including the lines for a cluster with one broker. The added lines only
+# name the topic and the group, and shorten MirrorMaker's intervals.
+mirror() {
+  local old=$1 new=$2 copy=old.$NAME
+  from_guide properties |
+    sed -E "s/^(old.bootstrap.servers)=.*/\1=$old/; s/^(new.bootstrap.servers)=.*/\1=$new/" \
+      >"$WORK/mirror.properties"
+  printf '%s\n' "old->new."{topics,groups}"=$NAME" offset.flush.interval.ms=1000 \
+    {sync.group.offsets,sync.topic.configs,emit.checkpoints}.interval.seconds=2 \
+    refresh.{topics,groups}.interval.seconds=2 >>"$WORK/mirror.properties"
+  from_guide sh | sed "s/^old=.*/old=$old new=$new topic=$NAME partitions=1/" >"$WORK/check.sh"
+
+  # The source starts at offset 1000, so its offsets differ from those of the copy.
+  BOOTSTRAP=$old
   tool TopicCommand --create --topic "$NAME" --partitions 1 \
-    --config cleanup.policy=compact --config compression.type=lz4
+    --config cleanup.policy=compact,delete --config compression.type=lz4
+  records 1001 2000 | kcat_client produce
+  delete_records_before 1000
   "${JAVA[@]}" -cp 'target/lib/mirror/*' org.apache.kafka.connect.mirror.MirrorMaker \
     "$WORK/mirror.properties" &
+  local mirror_maker=$!
   records 1 100 | kcat_client produce
   kcat_client consume 100 | is_records 1 100
-  BOOTSTRAP=$to eventually has_config "$copy" 'cleanup.policy=compact'
-  BOOTSTRAP=$to has_config "$copy" 'compression.type=lz4'
+  BOOTSTRAP=$new eventually has_config "$copy" 'cleanup.policy=compact,delete'
+  BOOTSTRAP=$new has_config "$copy" 'compression.type=lz4'
+  BOOTSTRAP=$new eventually has_offset "$copy"
   configs --alter --topic "$NAME" --add-config min.compaction.lag.ms=3600000
-  records 101 150 | kcat_client produce
+
+  # Only committed records arrive, and an open transaction holds back the records behind it.
+  echo key:aborted | jvm kafka Transaction abort
+  records 101 120 | jvm kafka Transaction commit
+  echo key:open | jvm kafka Transaction leave-open
+  records 121 150 | kcat_client produce
+  BOOTSTRAP=$new eventually has_config "$copy" 'min.compaction.lag.ms=3600000'
+  eventually copy_contains ':value120$'
+  read_copy | is_records 1 120
+
+  # The next transaction aborts the open one. The source then ends with records that are never
+  # copied. Once the guide's check prints nothing, the copy must be complete.
+  echo key:aborted | jvm kafka Transaction abort
+  eventually check_prints ''
+  read_copy | is_records 1 150
+
+  # The check finds a record that is not copied, also if the offset that it asks for is deleted.
+  kill "$mirror_maker"
+  wait "$mirror_maker" || (($? == 143))
+  local end
+  end=$(kcat -b "$old" -Q -t "$NAME:0:-1" | awk '{ print $NF }')
+  records 151 152 | kcat_client produce
+  check_prints "$NAME/0/$end is not copied"
+  delete_records_before $((end + 1))
+  check_prints "$NAME/0/$((end + 1)) is not copied"
 
   # The group continues on the target. It may repeat records, because MirrorMaker translates offsets
   # conservatively, but it must neither start over nor skip one.
-  BOOTSTRAP=$to
-  eventually has_config "$copy" 'min.compaction.lag.ms=3600000'
-  eventually has_offset "$copy"
-  eventually has_end_offset "$copy" 150
-  limited kcat -C -b "$to" -K: -e -q -t "$copy" | is_records 1 150
+  BOOTSTRAP=$new
   local offset
   offset=$(offset_in "$copy")
   ((offset > 0 && offset <= 100))
-  limited kcat -b "$to" -K: -c $((150 - offset)) -G "$NAME" "$copy" | is_records $((offset + 1)) 150
+  limited kcat -b "$new" -K: -c $((150 - offset)) -G "$NAME" "$copy" |
+    is_records $((offset + 1)) 150
+}
+
+read_copy() { limited kcat -C -b "$new" -K: -e -q -t "$copy"; }
+copy_contains() { read_copy | contains "$1"; }
+
+check_prints() {
+  local output
+  output=$(cd "$WORK" && limited sh -e check.sh) && [[ $output == "$1" ]]
+}
+
+delete_records_before() {
+  echo '{"partitions": [{"topic": "'"$NAME"'", "partition": 0, "offset": '"$1"'}]}' >"$WORK/delete"
+  tool DeleteRecordsCommand --offset-json-file "$WORK/delete" | contains "low_watermark: $1\$"
 }
 
 configs() { tool ConfigCommand "$@"; }
 has_config() { tool TopicCommand --describe --topic "$1" | contains "$2"; }
 offset_in() { groups --describe --group "$NAME" | awk -v topic="$1" '$2 == topic { print $4 }'; }
 has_offset() { offset_in "$1" | contains '^[1-9]'; }
-has_end_offset() { kcat -b "$BOOTSTRAP" -Q -t "$1:0:-1" | contains "offset $2\$"; }
 
 scenario_mirror_in() {
   local target=$BOOTSTRAP
