@@ -30,6 +30,7 @@ import io.millrace.protocol.frame.Errors;
 import io.millrace.protocol.message.BareResponse;
 import io.millrace.protocol.message.DeadLetterRequest;
 import io.millrace.protocol.message.OffsetRange;
+import io.millrace.protocol.message.QueueAction;
 import io.millrace.protocol.message.QueueAlterRequest;
 import io.millrace.protocol.message.QueueCreateRequest;
 import io.millrace.protocol.message.QueueCreateResponse;
@@ -446,8 +447,15 @@ public record QueueApis(
   private CompletableFuture<QueueWhereResponse> where(QueueWhereRequest header) {
     QueueInfo queue = queue(header.getContext().getMetadataIndex(), header.getQueue(), 0);
     checkRange("the offset", header.getOffset(), 0, Long.MAX_VALUE);
-    return call(queue, header.getPartition(), dispatcher -> dispatcher.where(header.getOffset()))
-        .thenApply(info -> QueueWhereResponse.newBuilder().setRecord(info).build());
+    checkRange("the action", header.getPreviewValue(), 0, QueueAction.ACTION_CANCEL_VALUE);
+    int partition = header.getPartition();
+    long offset = header.getOffset();
+    var record =
+        header.hasPreview()
+            ? change(queue, partition, leader -> leader.preview(offset, header.getPreview()))
+            : call(queue, partition, leader -> leader.where(offset));
+    var response = QueueWhereResponse.newBuilder().setPreviewed(header.hasPreview());
+    return record.thenApply(info -> response.setRecord(info).build());
   }
 
   private CompletableFuture<QueuePurgeResponse> purge(QueuePurgeRequest header) {
@@ -469,13 +477,16 @@ public record QueueApis(
 
   private CompletableFuture<QueueResolveResponse> resolve(QueueResolveRequest header) {
     QueueInfo queue = queue(header.getContext().getMetadataIndex(), header.getQueue(), 0);
-    var response =
-        change(
-            queue,
-            header.getPartition(),
-            dispatcher -> dispatcher.resolve(header.getOffset(), header.getSkip()));
-    String action = (header.getSkip() ? "Skipped" : "Retried") + " offset " + header.getOffset();
-    response.thenRun(() -> audit(action, queue, header.getPartition()));
+    boolean cancel = header.hasCancelOffset();
+    long offset = cancel ? header.getCancelOffset() : header.getOffset();
+    checkRange("the offset", offset, 0, Long.MAX_VALUE);
+    QueueAction action =
+        cancel
+            ? QueueAction.ACTION_CANCEL
+            : header.getSkip() ? QueueAction.ACTION_SKIP : QueueAction.ACTION_RETRY;
+    var response = change(queue, header.getPartition(), leader -> leader.resolve(offset, action));
+    String verb = cancel ? "Cancelled" : header.getSkip() ? "Skipped" : "Retried";
+    response.thenRun(() -> audit(verb + " offset " + offset, queue, header.getPartition()));
     return response;
   }
 

@@ -3,7 +3,11 @@ package io.millrace.tools;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
+import io.millrace.client.MillraceClient;
+import io.millrace.client.queue.QueueConsumerConfig;
 import io.millrace.tools.cli.ExitCodes;
+import java.time.Duration;
+import java.util.List;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.extension.RegisterExtension;
 
@@ -147,6 +151,47 @@ class QueueCommandIT {
     run("queue skip flow/0 --offset 0");
     awaitField("flow", "deadLettered", 1);
     assertThat(run("consume steps --queue flow --count 1")).isEqualTo("two\n");
+  }
+
+  @Test
+  void cancelsWaitingJobsAndTheDryRunPredictsEveryResult() {
+    run("topic create tasks --partitions 1");
+    run("queue create chores --topic tasks --ordered --filter a --filter b --lease 1h");
+    produce("a=leased\na=blocked\na=kept\nc=filtered\n", "tasks --key-separator =");
+    produce("b=delayed\n", "tasks --key-separator = --delay 1h");
+    try (var client = MillraceClient.connect("127.0.0.1:" + cluster.basePort());
+        var worker = client.queueConsumer(QueueConsumerConfig.builder("chores").build())) {
+      var job = await().until(() -> worker.poll(Duration.ofSeconds(1)), got -> !got.isEmpty());
+      awaitField("chores", "delayed", 1);
+      for (String action : List.of("retry", "skip", "cancel")) {
+        assertBothRunsFail(action + " chores/0 --offset 0", "is leased");
+        assertBothRunsFail(action + " chores/0 --offset 3", "filtered out");
+        assertBothRunsFail(action + " chores/0 --offset 5", "is absent");
+      }
+      assertBothRunsFail("skip chores/0 --offset 4", "queue cancel");
+      assertBothRunsFail("retry chores/0 --offset 1", "queue cancel");
+      job.get(0).retry(Duration.ofHours(1)).join();
+    }
+
+    assertThat(run("queue retry chores/0 --offset 0 --dry-run")).contains("attempts reset");
+    assertCancels(4, "delayed");
+    assertCancels(1, "blocked");
+    assertCancels(0, "delayed after 1 attempt");
+    assertThat(run("consume tasks --queue chores --until-end")).isEqualTo("kept\n");
+    assertThat(run("queue describe chores --output plain").lines())
+        .contains("purged\t3", "acked\t1", "delayed\t0", "dead\t0", "deadLettered\t0");
+  }
+
+  private static void assertCancels(int offset, String state) {
+    String command = "cancel chores/0 --output plain --offset " + offset;
+    assertThat(run("queue " + command + " --dry-run")).contains("\t" + state + "\tfinished");
+    assertThat(run("queue " + command)).isEqualTo("cancelledOffset\t" + offset + "\n");
+    assertBothRunsFail(command, "is finished");
+  }
+
+  private static void assertBothRunsFail(String command, String error) {
+    assertThat(fail("queue " + command + " --dry-run")).contains(error);
+    assertThat(fail("queue " + command)).contains(error);
   }
 
   @Test

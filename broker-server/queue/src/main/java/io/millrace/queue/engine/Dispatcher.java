@@ -18,6 +18,7 @@ import io.millrace.protocol.batch.ControlType;
 import io.millrace.protocol.batch.InvalidBatchException;
 import io.millrace.protocol.message.BareResponse;
 import io.millrace.protocol.message.OffsetRange;
+import io.millrace.protocol.message.QueueAction;
 import io.millrace.protocol.message.QueueDescribeResponse;
 import io.millrace.protocol.message.QueueInfo;
 import io.millrace.protocol.message.QueuePartitionStats;
@@ -655,9 +656,31 @@ public final class Dispatcher implements PartitionChooser.Candidate {
     return BareResponse.getDefaultInstance();
   }
 
-  public QueueResolveResponse resolve(long offset, boolean skip) {
-    engine().resolve(offset, skip);
+  public QueueResolveResponse resolve(long offset, QueueAction action) {
+    engine().resolve(examine(offset), action);
     return QueueResolveResponse.getDefaultInstance();
+  }
+
+  /** Describes a record, or throws the {@link RejectedException} that {@link #resolve} would. */
+  public QueueRecordInfo preview(long offset, QueueAction action) {
+    QueueRecordInfo record = examine(offset);
+    engine().check(record, action);
+    return record;
+  }
+
+  /** Like {@link #where}, but an unindexed record that the scan will skip counts as finished. */
+  private QueueRecordInfo examine(long offset) {
+    QueueRecordInfo record = where(offset);
+    if (record.getState() != QueueRecordState.RECORD_UNINDEXED) {
+      return record;
+    }
+    if (offset >= log.stableEnd()) {
+      throw new RejectedException(ErrorCode.NOT_READY, "%s is writing offset %d", this, offset);
+    }
+    owner.copySelections(queue.getId(), state);
+    return engine().willSkip(log.recordAt(offset))
+        ? record.toBuilder().setState(QueueRecordState.RECORD_FINISHED).build()
+        : record;
   }
 
   public QueueDescribeResponse describe(int maxWaiting) {

@@ -7,6 +7,7 @@ import io.millrace.broker.time.Moment;
 import io.millrace.common.ErrorCode;
 import io.millrace.protocol.message.AcquiredRange;
 import io.millrace.protocol.message.OffsetRange;
+import io.millrace.protocol.message.QueueAction;
 import io.millrace.protocol.message.QueueInfo;
 import io.millrace.protocol.message.QueuePartitionStats;
 import io.millrace.protocol.message.QueuePriority;
@@ -54,6 +55,8 @@ import java.util.stream.Stream;
  *                       |  v                                 reject, or no attempts left
  *                      WAITING
  * }</pre>
+ *
+ * <p>Cancelling finishes a record that is untouched, WAITING or BLOCKING.
  *
  * <p><b>Crashes.</b> A record that kills its consumer shows only as an expired lease, and the
  * leases of all its neighbours in that process expire with it. Counting these as failed attempts
@@ -635,32 +638,57 @@ public final class QueueEngine implements AutoCloseable {
     finish(offsets.stream().filter(dead::contains).toList(), Disposition.DEAD_LETTERED);
   }
 
+  /** Returns whether an unindexed record is known to be filtered out, a duplicate or aborted. */
+  boolean willSkip(QueueRecord record) {
+    return index.willSkip(record, now);
+  }
+
   /**
-   * Dead-letters a failed record, or makes it ready with its attempts reset. Skipping an oversized
-   * record purges it.
+   * Decides whether an operator may act on a record, for a dry run and for {@link #resolve} alike.
+   *
+   * @throws RejectedException with {@code REJECTED}, the record's state and the remedy
    */
-  void resolve(long offset, boolean skip) {
-    Delivery delivery = state.delivery(offset);
-    if (dead.contains(offset)) {
+  void check(QueueRecordInfo record, QueueAction action) {
+    long offset = record.getOffset();
+    String obstacle =
+        switch (record.getState()) {
+          case RECORD_ABSENT ->
+              "is absent: it is not written or not committed; `queue peek %s` lists waiting jobs";
+          case RECORD_FINISHED ->
+              "is finished: it was acknowledged, dead-lettered, filtered out or discarded;"
+                  + " `queue peek %s` lists waiting jobs";
+          case RECORD_IN_FLIGHT ->
+              "is leased to a consumer; try again when the lease has ended, or stop the consumers"
+                  + " of %s";
+          default -> {
+            if (dead.contains(offset)) { // Its copy may already be on the way.
+              yield "is dead, and waiting for the dead-letter topic; see `queue describe %s`";
+            }
+            yield action == QueueAction.ACTION_CANCEL || state.delivery(offset) != null
+                ? ""
+                : "is waiting for its first delivery, so it cannot be retried or skipped;"
+                    + " `queue cancel` removes it from %s";
+          }
+        };
+    if (!obstacle.isEmpty()) {
       throw new RejectedException(
-          ErrorCode.REJECTED,
-          "offset %d is waiting for the dead-letter topic; see `queue describe %s`",
-          offset,
-          queue.getName());
+          ErrorCode.REJECTED, "offset %d %s", offset, obstacle.formatted(queue.getName()));
     }
-    if (delivery == null || delivery.getPhase() == Phase.LEASED) {
-      throw new RejectedException(
-          ErrorCode.REJECTED,
-          "offset %d neither blocks its key nor waits for a retry; see `queue describe %s`",
-          offset,
-          queue.getName());
-    }
-    if (!skip) {
+  }
+
+  /**
+   * Makes a record due with its attempts reset, dead-letters it, or cancels it. Cancelling purges
+   * the record, and so does skipping an oversized one. Throws as {@link #check} does.
+   */
+  void resolve(QueueRecordInfo record, QueueAction action) {
+    check(record, action);
+    long offset = record.getOffset();
+    if (action == QueueAction.ACTION_RETRY) {
       update(
           List.of(offset), previous -> waiting(previous, 0).setAttempts(0).setUncountedAttempts(0));
-    } else if (oversized.contains(offset)) {
+    } else if (action == QueueAction.ACTION_CANCEL || oversized.contains(offset)) {
       finish(List.of(offset), Disposition.PURGED);
-    } else if (delivery.getPhase() == Phase.BLOCKING) {
+    } else if (blocking.contains(offset)) {
       update(List.of(offset), previous -> previous.toBuilder().setPhase(Phase.DEAD));
     } else {
       update(List.of(offset), previous -> deadLetter(previous, "skipped by an operator"));

@@ -172,8 +172,7 @@ public final class DedupWindow {
       save(); // Before the rows, because a crash can keep only some of them.
     }
     for (QueueRecord record : records) {
-      ByteBuffer id = record.header(QueueHeaders.MESSAGE_ID);
-      if (id != null && record.offset() >= first && isChecked(record, now) && repeats(id, record)) {
+      if (record.offset() >= first && repeats(record, now, record.offset() >= end)) {
         duplicates.add(record.offset());
       }
       table.addUnsavedRecord(record.view().content().remaining());
@@ -181,6 +180,11 @@ public final class DedupWindow {
     end = Math.max(end, last + 1);
     save();
     return duplicates;
+  }
+
+  /** Returns whether a record repeats an id below {@link #end}. Stores nothing. */
+  boolean isKnownDuplicate(QueueRecord record, Moment now) {
+    return enabled && record.offset() >= firstNeeded() && repeats(record, now, false);
   }
 
   private boolean isChecked(QueueRecord record, Moment now) {
@@ -193,14 +197,18 @@ public final class DedupWindow {
         && filter.matches(record);
   }
 
-  private boolean repeats(ByteBuffer id, QueueRecord record) {
+  private boolean repeats(QueueRecord record, Moment now, boolean storeNewId) {
+    ByteBuffer id = record.header(QueueHeaders.MESSAGE_ID);
+    if (id == null || !isChecked(record, now)) {
+      return false;
+    }
     long[] hash = IndexStore.hash(id);
     long generation = record.logTime() / millis;
     long[] key = {generation, hash[0], hash[1]};
     boolean duplicate =
         suppresses(table.get(key), record)
             || suppresses(table.get(generation - 1, hash[0], hash[1]), record);
-    if (!duplicate && record.offset() >= end) {
+    if (!duplicate && storeNewId) {
       table.put(key, record.offset(), record.logTime());
     }
     return duplicate;

@@ -187,6 +187,11 @@ public final class QueueIndex implements AutoCloseable {
     return null;
   }
 
+  /** Returns whether it is already certain that {@link #addAll} will skip a record. */
+  public boolean willSkip(QueueRecord record, Moment now) {
+    return screen(record) != null || dedup.isKnownDuplicate(record, now);
+  }
+
   private @Nullable Disposition screen(QueueRecord record) {
     if (record.aborted()) {
       return Disposition.ABORTED;
@@ -283,8 +288,8 @@ public final class QueueIndex implements AutoCloseable {
     undeliverable.remove(offset);
     ttlEnds.remove(offset);
     expiryTimes.remove(offset);
-    if (overtakers.remove(offset)) {
-      blocked.remove(offset);
+    if (blocked.remove(offset)) {
+      overtakers.remove(offset);
       return; // It stays in its key's list until the earlier records have finished.
     }
     long next = chains.removeHead(offset);

@@ -4,11 +4,13 @@ import static java.nio.charset.StandardCharsets.UTF_8;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
+import io.millrace.broker.common.RejectedException;
 import io.millrace.broker.time.Moment;
 import io.millrace.common.ErrorCode;
 import io.millrace.common.Header;
 import io.millrace.common.QueueHeaders;
 import io.millrace.protocol.message.OffsetRange;
+import io.millrace.protocol.message.QueueAction;
 import io.millrace.protocol.message.QueueFilter;
 import io.millrace.protocol.message.QueueInfo;
 import io.millrace.protocol.message.QueuePriority;
@@ -107,7 +109,7 @@ class QueueEngineTest {
       if (stepsClock && random.nextInt(8) == 0) {
         wallError = random.nextLong() >> random.nextInt(22, 54);
       }
-      switch (random.nextInt(18)) {
+      switch (random.nextInt(20)) {
         case 0, 1, 2, 3 -> produce();
         case 4, 5, 6 -> leaseAndCheck();
         case 7, 8, 9, 10 -> settleAny();
@@ -116,6 +118,7 @@ class QueueEngineTest {
         case 14 -> intervene();
         case 15 -> changeFilterAheadOfTheIndex();
         case 16 -> toggleOrder();
+        case 17, 18 -> resolveAny();
         default -> failOverAndWorkOnAPartialIndex();
       }
       if (random.nextInt(4) == 0) {
@@ -277,6 +280,7 @@ class QueueEngineTest {
       Job job = model.jobs.get((int) offset);
       assertThat(model.stateOf(job)).isEqualTo(QueueRecordState.RECORD_READY);
       job.lease = lastLease;
+      job.delivered = true;
       job.attempts++;
       job.until = model.now + LEASE_MILLIS;
     }
@@ -312,14 +316,88 @@ class QueueEngineTest {
     }
     for (Job job : model.inState(QueueRecordState.RECORD_DEAD)) {
       if (job.blocking) {
-        job.blocking = false;
-        job.dead = random.nextBoolean();
-        job.attempts = job.dead ? job.attempts : 0;
-        job.until = 0;
-        job.uncounted = 0;
-        engine.resolve(job.offset, job.dead);
+        resolve(job, QueueAction.forNumber(random.nextInt(3)));
       }
     }
+  }
+
+  /** Prefers unfinished jobs. Unindexed ones that are no jobs are left to the dispatcher. */
+  private void resolveAny() {
+    List<Job> jobs =
+        model.jobs.stream()
+            .filter(
+                job ->
+                    job.finished == null
+                        || (leader.isFinished(job.offset) && random.nextInt(10) == 0))
+            .toList();
+    if (!jobs.isEmpty()) {
+      resolve(jobs.get(random.nextInt(jobs.size())), QueueAction.forNumber(random.nextInt(3)));
+    }
+  }
+
+  /** Checks that the dry run changes nothing, and that it and the real run follow the model. */
+  private void resolve(Job job, QueueAction action) {
+    var record = engine.describe(job.offset).build();
+    var before = follower.toImage();
+    if (model.allows(job, action)) {
+      assertThat(engine.willSkip(log.get((int) job.offset))).isFalse();
+      engine.check(record, action);
+      assertThat(follower.toImage()).isEqualTo(before);
+      engine.resolve(record, action);
+      model.resolve(job, action);
+    } else {
+      assertThatThrownBy(() -> engine.check(record, action)).isInstanceOf(RejectedException.class);
+      assertThatThrownBy(() -> engine.resolve(record, action))
+          .isInstanceOf(RejectedException.class);
+      assertThat(follower.toImage()).isEqualTo(before);
+    }
+  }
+
+  private void cancel(long offset) {
+    engine.resolve(engine.describe(offset).build(), QueueAction.ACTION_CANCEL);
+  }
+
+  @Example
+  void cancellingABlockedJobKeepsTheOrderOfItsKey() {
+    start(QueueSettings.newBuilder().setOrdered(true));
+    for (int i = 0; i < 4; i++) {
+      append("a", Map.of());
+    }
+    catchUp();
+
+    cancel(1);
+    assertThat(peek(9)).containsExactly(0L);
+    assertThat(engine.stats(4).getBlocked()).isEqualTo(2);
+    cancel(0);
+    assertThat(peek(9)).containsExactly(2L);
+  }
+
+  @Example
+  void unindexedJobIsCancelledAndItsMessageIdStillCounts() {
+    start(QueueSettings.newBuilder().setDedupWindowMillis(2000));
+    List.of("a", "b", "b", "c").forEach(this::appendJob);
+
+    cancel(1);
+    assertThat(engine.stats(4).getUnindexed()).isEqualTo(3);
+    failOver();
+    catchUp();
+
+    assertThat(peek(9)).containsExactly(0L, 3L);
+    assertThat(follower.totals().getPurged()).isEqualTo(1);
+  }
+
+  @Example
+  void filteredRecordsAndDuplicatesAreRecognizedAheadOfTheIndex() {
+    start(keyFilter("a").setDedupWindowMillis(2000));
+    append("a", Map.of(QueueHeaders.MESSAGE_ID, "old"));
+    catchUp();
+    append("b", Map.of());
+    append("a", Map.of(QueueHeaders.MESSAGE_ID, "old"));
+    append("a", Map.of(QueueHeaders.MESSAGE_ID, "new"));
+
+    assertThat(log.stream().map(engine::willSkip)).containsExactly(false, true, true, false);
+    catchUp();
+    assertThat(peek(9)).containsExactly(0L, 3L);
   }
 
   private void failOverAndWorkOnAPartialIndex() {
@@ -342,6 +420,7 @@ class QueueEngineTest {
       engine.stopSkipping();
     }
     engine.advance(now());
+    resolveAny();
     leaseAndCheck();
     settleAny();
   }

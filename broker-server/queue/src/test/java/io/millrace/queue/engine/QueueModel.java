@@ -1,5 +1,6 @@
 package io.millrace.queue.engine;
 
+import io.millrace.protocol.message.QueueAction;
 import io.millrace.protocol.message.QueueRecordState;
 import io.millrace.protocol.message.QueueSettings;
 import io.millrace.protocol.message.SettleAction;
@@ -26,6 +27,7 @@ final class QueueModel {
     long lease;
     int attempts;
     int uncounted;
+    boolean delivered;
     boolean isolated;
     boolean dead;
     boolean blocking;
@@ -103,6 +105,26 @@ final class QueueModel {
     job.until = now + delay;
     job.blocking = failed && settings.getBlockKeyOnFailure();
     job.dead = failed && !job.blocking;
+  }
+
+  boolean allows(Job job, QueueAction action) {
+    return job.finished == null
+        && job.lease == 0
+        && !job.dead
+        && (job.delivered || action == QueueAction.ACTION_CANCEL);
+  }
+
+  void resolve(Job job, QueueAction action) {
+    job.blocking = false;
+    switch (action) {
+      case ACTION_CANCEL -> job.finished = Disposition.PURGED;
+      case ACTION_SKIP -> job.dead = true;
+      default -> {
+        job.attempts = 0;
+        job.uncounted = 0;
+        job.until = 0;
+      }
+    }
   }
 
   void purge() {

@@ -79,6 +79,23 @@ public interface QueueAdmin {
   CompletableFuture<@Nullable Void> skip(String queue, int partition, long offset);
 
   /**
+   * Discards one record that waits for a delivery or blocks its key. The record is not delivered
+   * again, leaves no dead letter and counts as {@link Counts#purged}. Its key continues, and its
+   * message id still suppresses duplicates. Only a reset of the queue brings it back.
+   *
+   * <p>Fails with the code REJECTED if the record is leased, finished, filtered out, absent or on
+   * its way to the dead-letter topic, or if its leader runs a release that cannot cancel.
+   */
+  CompletableFuture<@Nullable Void> cancel(String queue, int partition, long offset);
+
+  /**
+   * Returns a record's current state if the action is possible now, and changes nothing. Otherwise
+   * it fails with REJECTED, as the action would. It needs only the permissions of {@link #where}.
+   * Fails with UNSUPPORTED_VERSION if the record's leader runs a release that cannot tell.
+   */
+  CompletableFuture<RecordStatus> preview(String queue, int partition, long offset, Action action);
+
+  /**
    * Discards all unfinished records and returns their number. They remain in the topic. After a
    * failure, some partitions may have been purged.
    */
@@ -132,6 +149,8 @@ public interface QueueAdmin {
    * @param oldestAge the age of the oldest unfinished record, or zero
    * @param redelivered deliveries after the first
    * @param expired records that expired without a dead letter
+   * @param purged records that were discarded by {@link QueueAdmin#purge} or {@link
+   *     QueueAdmin#cancel}
    * @param lost records that {@link Admin#deleteRecords} removed while they were unfinished
    */
   record Counts(
@@ -175,6 +194,16 @@ public interface QueueAdmin {
       String consumer,
       String reason) {}
 
+  /** The changes of one record. */
+  enum Action {
+    /** See {@link QueueAdmin#retry}. */
+    RETRY,
+    /** See {@link QueueAdmin#skip}. */
+    SKIP,
+    /** See {@link QueueAdmin#cancel}. */
+    CANCEL
+  }
+
   /** The states of a record in a queue. */
   enum RecordState {
     /** The offset has not been written yet. */
@@ -189,7 +218,7 @@ public interface QueueAdmin {
     BLOCKED,
     /** The record has failed. It blocks its key, or is not yet in the dead-letter topic. */
     DEAD,
-    /** The record was acknowledged, dead-lettered or skipped. */
+    /** The record was acknowledged, dead-lettered, filtered out or discarded. */
     FINISHED
   }
 }

@@ -2,12 +2,12 @@ package io.millrace.tools.queue;
 
 import io.millrace.client.admin.Admin;
 import io.millrace.client.admin.QueueAdmin;
+import io.millrace.client.admin.QueueAdmin.Action;
 import io.millrace.client.admin.QueueSpec;
 import io.millrace.common.ErrorCode;
 import io.millrace.common.MillraceException;
 import io.millrace.inspect.Formats;
 import io.millrace.tools.cli.ClientCommand;
-import io.millrace.tools.cli.CommandException;
 import io.millrace.tools.cli.Deletion;
 import io.millrace.tools.cli.DryRun;
 import io.millrace.tools.cli.Output.Rows;
@@ -37,6 +37,7 @@ import picocli.CommandLine.Parameters;
       AlterQueueCommand.class,
       QueueCommand.Retry.class,
       QueueCommand.Skip.class,
+      QueueCommand.Cancel.class,
       QueueCommand.Purge.class,
       QueueCommand.Delete.class
     })
@@ -90,8 +91,8 @@ public final class QueueCommand {
     }
   }
 
-  /** The record to retry or skip. */
-  static final class Target {
+  /** A command that changes one record. Its plan comes from the leader that would apply it. */
+  abstract static class RecordCommand extends ClientCommand {
     @Parameters(
         index = "0",
         paramLabel = "NAME/P",
@@ -104,20 +105,40 @@ public final class QueueCommand {
         required = true,
         description = "Offset of the record.")
     private long offset;
+
+    @Mixin private DryRun dryRun;
+
+    void run(Action action, String newState, String resultField) throws InterruptedException {
+      PartitionSelection queue = PartitionSelection.parse(argument);
+      int partition = queue.partition();
+      QueueAdmin queues = admin().queues();
+      var preview = queues.preview(queue.name(), partition, offset, action);
+      var before = preview.thenApply(RecordCommand::describe);
+      var after = preview.thenApply(possible -> newState);
+      if (!dryRun.stops(context, new Plan().add(argument + "/" + offset, "state", before, after))) {
+        await(
+            switch (action) {
+              case RETRY -> queues.retry(queue.name(), partition, offset);
+              case SKIP -> queues.skip(queue.name(), partition, offset);
+              case CANCEL -> queues.cancel(queue.name(), partition, offset);
+            });
+        output().fields(Map.of(resultField, offset));
+      }
+    }
+
+    private static String describe(QueueAdmin.RecordStatus record) {
+      return Formats.of(record.state())
+          + (record.attempts() == 0 ? "" : " after " + Formats.count(record.attempts(), "attempt"));
+    }
   }
 
   @Command(
       name = "retry",
       description = "Deliver a failed record again now, with its attempts reset.")
-  static final class Retry extends ClientCommand {
-    @Mixin private Target target;
-
+  static final class Retry extends RecordCommand {
     @Override
     protected void run() throws InterruptedException {
-      PartitionSelection queue = PartitionSelection.parse(target.argument);
-      int partition = queue.partition();
-      await(admin().queues().retry(queue.name(), partition, target.offset));
-      output().fields(Map.of("retriedOffset", target.offset));
+      run(Action.RETRY, "due, with its attempts reset", "retriedOffset");
     }
   }
 
@@ -127,31 +148,23 @@ public final class QueueCommand {
         "Dead-letter a failed record, so that its key continues.",
         "Discards a dead record that is too large for the dead-letter topic."
       })
-  static final class Skip extends ClientCommand {
-    @Mixin private Target target;
-    @Mixin private DryRun dryRun;
-
+  static final class Skip extends RecordCommand {
     @Override
     protected void run() throws InterruptedException {
-      PartitionSelection queue = PartitionSelection.parse(target.argument);
-      int partition = queue.partition();
-      var state =
-          admin().queues().where(queue.name(), partition, target.offset).thenApply(Skip::failed);
-      String record = target.argument + "/" + target.offset;
-      if (!dryRun.stops(context, new Plan().add(record, "state", state, "finished"))) {
-        await(admin().queues().skip(queue.name(), partition, target.offset));
-        output().fields(Map.of("skippedOffset", target.offset));
-      }
+      run(Action.SKIP, "finished", "skippedOffset");
     }
+  }
 
-    private static String failed(QueueAdmin.RecordStatus record) {
-      String state = Formats.of(record.state());
-      return switch (record.state()) {
-        case ABSENT, IN_FLIGHT, FINISHED ->
-            throw new CommandException(
-                "offset %d is %s, so it cannot be skipped", record.offset(), state);
-        default -> state + " after " + Formats.count(record.attempts(), "attempt");
-      };
+  @Command(
+      name = "cancel",
+      description = {
+        "Discard one waiting record, without a dead letter.",
+        "It counts as purged, and stays in the topic."
+      })
+  static final class Cancel extends RecordCommand {
+    @Override
+    protected void run() throws InterruptedException {
+      run(Action.CANCEL, "finished", "cancelledOffset");
     }
   }
 

@@ -15,6 +15,7 @@ import io.millrace.common.ErrorCode;
 import io.millrace.common.MillraceException;
 import io.millrace.common.TopicPartition;
 import io.millrace.protocol.message.ErrorInfo;
+import io.millrace.protocol.message.QueueAction;
 import io.millrace.protocol.message.QueueAlterRequest;
 import io.millrace.protocol.message.QueueCreateRequest;
 import io.millrace.protocol.message.QueueDeleteRequest;
@@ -177,29 +178,58 @@ final class QueueAdminImpl implements QueueAdmin {
 
   @Override
   public CompletableFuture<RecordStatus> where(String queue, int partition, long offset) {
+    return where(queue, partition, offset, QueueWhereRequest.newBuilder());
+  }
+
+  @Override
+  public CompletableFuture<RecordStatus> preview(
+      String queue, int partition, long offset, Action action) {
+    var preview = QueueAction.valueOf("ACTION_" + Checks.notNull("action", action));
+    return where(queue, partition, offset, QueueWhereRequest.newBuilder().setPreview(preview));
+  }
+
+  private CompletableFuture<RecordStatus> where(
+      String queue, int partition, long offset, QueueWhereRequest.Builder request) {
     Checks.atLeast("offset", offset, 0);
-    var request = QueueWhereRequest.newBuilder().setOffset(offset);
+    request.setOffset(offset);
     PartitionRequest one =
         (ctx, p) -> request.setContext(ctx).setQueue(queue).setPartition(p).build();
     return withQueue(
         queue,
         (info, deadline) ->
             toLeader(Api.QUEUE_WHERE, info, partition, deadline, one)
-                .thenApply(response -> QueueConversions.status(response.getRecord())));
+                .thenApply(
+                    response -> {
+                      if (request.hasPreview() && !response.getPreviewed()) {
+                        throw new MillraceException(
+                            ErrorCode.UNSUPPORTED_VERSION,
+                            "the partition's leader cannot preview this; upgrade the brokers");
+                      }
+                      return QueueConversions.status(response.getRecord());
+                    }));
   }
 
   @Override
   public CompletableFuture<Void> retry(String queue, int partition, long offset) {
-    return resolve(queue, partition, offset, false);
+    return resolve(queue, partition, offset, Action.RETRY);
   }
 
   @Override
   public CompletableFuture<Void> skip(String queue, int partition, long offset) {
-    return resolve(queue, partition, offset, true);
+    return resolve(queue, partition, offset, Action.SKIP);
   }
 
-  private CompletableFuture<Void> resolve(String queue, int partition, long offset, boolean skip) {
-    var request = QueueResolveRequest.newBuilder().setOffset(offset).setSkip(skip);
+  @Override
+  public CompletableFuture<Void> cancel(String queue, int partition, long offset) {
+    return resolve(queue, partition, offset, Action.CANCEL);
+  }
+
+  private CompletableFuture<Void> resolve(String queue, int partition, long offset, Action action) {
+    Checks.atLeast("offset", offset, 0);
+    var request =
+        action == Action.CANCEL
+            ? QueueResolveRequest.newBuilder().setOffset(-1).setCancelOffset(offset)
+            : QueueResolveRequest.newBuilder().setOffset(offset).setSkip(action == Action.SKIP);
     PartitionRequest one =
         (ctx, p) -> request.setContext(ctx).setQueue(queue).setPartition(p).build();
     return withQueue(
