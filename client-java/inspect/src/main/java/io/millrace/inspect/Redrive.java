@@ -17,7 +17,6 @@ import io.millrace.client.producer.ProducerConfig;
 import io.millrace.client.producer.ProducerRecord;
 import io.millrace.client.producer.RecordMetadata;
 import io.millrace.common.Compression;
-import io.millrace.common.DeadLetterNames;
 import io.millrace.common.ErrorCode;
 import io.millrace.common.FailureHeaderNames;
 import io.millrace.common.Header;
@@ -32,6 +31,7 @@ import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Queue;
+import java.util.TreeMap;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.BooleanSupplier;
 import org.jspecify.annotations.Nullable;
@@ -53,6 +53,10 @@ import org.jspecify.annotations.Nullable;
  *   13           4              1    it continues
  *    5           0              5    instead: it stops
  * </pre>
+ *
+ * <p>Only a record's failure headers say where it came from. The topic's name does not, because
+ * {@code a.b.c.dlq} may belong to {@code a} or to {@code a.b}. A record without them goes to the
+ * topic that the caller names. All groups there process it, and the run waits for none of them.
  *
  * <p>A dead letter that cannot be sent back is reported and stays open, and the run continues. Not
  * thread-safe.
@@ -79,6 +83,9 @@ public final class Redrive {
       return true;
     }
 
+    /** Called once for each topic, before the first record is sent to it. */
+    default void sendingTo(String topic) {}
+
     /** Receives the position and the problem of a dead letter that stays open. */
     default void skipped(String text) {}
   }
@@ -98,6 +105,15 @@ public final class Redrive {
       boolean stopped,
       @Nullable String problem) {}
 
+  /**
+   * What a run would do.
+   *
+   * @param targets the number of dead letters that each topic would get
+   * @param skipped the dead letters that have no target, and would stay open
+   * @param withoutOrigin the dead letters without failure headers, whether skipped or not
+   */
+  public record Plan(Map<String, Long> targets, long skipped, long withoutOrigin) {}
+
   /** A dead letter whose copy has been handed to the producer. */
   private record Send(
       ConsumerRecord<byte[], byte[]> letter, CompletableFuture<RecordMetadata> ack) {}
@@ -105,6 +121,7 @@ public final class Redrive {
   private final MillraceClient client;
   private final DeadLetters letters;
   private final DeadLetters.Marker marker;
+  private final @Nullable String defaultTarget;
   private final boolean waits;
   private final Duration timeout;
   private final String run = MessageIds.next().toString();
@@ -116,22 +133,51 @@ public final class Redrive {
   private final Queue<Send> inFlight = new ArrayDeque<>();
   private long inFlightBytes;
   private long sent;
+  private long sentWithoutOrigin;
   private long skipped;
   private String firstSkipped = "";
   private Deadline markDue = Deadline.after(MARK_MILLIS);
   private boolean stopped;
+  private boolean stalled;
 
   /**
+   * @param defaultTarget the topic for records without failure headers, or null to skip them
    * @param waits false to send all records, even if none is processed
    * @param timeout limits each request, and the wait for the next record to finish
    */
-  public Redrive(MillraceClient client, DeadLetters letters, boolean waits, Duration timeout) {
+  public Redrive(
+      MillraceClient client,
+      DeadLetters letters,
+      @Nullable String defaultTarget,
+      boolean waits,
+      Duration timeout) {
+    this.defaultTarget = defaultTarget;
     this.client = client;
     this.letters = letters;
     this.marker = letters.marker();
     this.waits = waits;
     this.timeout = timeout;
     this.copies = new RedrivenCopies(client, letters, run, timeout);
+  }
+
+  /** Changes nothing. Throws as a run would if a target is missing or compacted. */
+  public Plan plan(DeadLetters.Selection selection) throws InterruptedException {
+    Map<String, Long> targets = new TreeMap<>();
+    long[] withoutTarget = {0};
+    long[] withoutOrigin = {0};
+    letters.forEachOpen(
+        selection,
+        letter -> {
+          withoutOrigin[0] += FailureHeaders.of(letter) == null ? 1 : 0;
+          String topic = target(letter);
+          if (topic == null) {
+            withoutTarget[0]++;
+          } else if (targets.merge(topic, 1L, Long::sum) == 1) {
+            lookUp(topic);
+          }
+          return true;
+        });
+    return new Plan(targets, withoutTarget[0], withoutOrigin[0]);
   }
 
   /** Throws with the code GROUP_ACTIVE if another command is working on these dead letters. */
@@ -202,7 +248,7 @@ public final class Redrive {
 
   private boolean hasRoom() {
     long processed = copies.processed();
-    long unprocessed = sent + inFlight.size() - processed;
+    long unprocessed = sent - sentWithoutOrigin + inFlight.size() - processed;
     return !waits || unprocessed < Math.min(FIRST_RECORDS + processed, MAX_UNPROCESSED);
   }
 
@@ -211,9 +257,8 @@ public final class Redrive {
       throws InterruptedException {
     Deadline patience = Deadline.after(timeout.toMillis());
     for (long pause = 1; !condition.getAsBoolean(); pause = Math.min(2 * pause, MAX_POLL_MILLIS)) {
-      if (copies.unfinished() == 0
-          || patience.remainingMillis() == 0
-          || !listener.waiting(sent, copies.processed())) {
+      stalled = patience.remainingMillis() == 0;
+      if (copies.unfinished() == 0 || stalled || !listener.waiting(sent, copies.processed())) {
         return false;
       }
       Thread.sleep(pause);
@@ -239,11 +284,13 @@ public final class Redrive {
     }
     if (copies.unfinished() > 0) {
       problems.add(
-          "%s has yet to finish %s; it may be stopped or still retrying, see '%s'"
-              .formatted(
-                  copies.consumer(),
-                  Formats.count(copies.unfinished(), "record"),
-                  copies.diagnosisCommand()));
+          "%s has yet to finish %s"
+              .formatted(copies.consumer(), Formats.count(copies.unfinished(), "record")));
+    }
+    if (stalled) {
+      problems.add(
+          "none has finished for %s, so it may be stopped or still retrying, see '%s'"
+              .formatted(Formats.millis(timeout.toMillis()), copies.diagnosisCommand()));
     }
     if (skipped > 0) {
       problems.add(
@@ -268,16 +315,21 @@ public final class Redrive {
   private void send(
       Producer<byte[], byte[]> producer, ConsumerRecord<byte[], byte[]> letter, Listener listener)
       throws InterruptedException {
-    if (isForged(letter)) {
+    String topic = target(letter);
+    if (topic == null) {
       awaitAcks(listener);
-      skip(letter, "its headers name another topic or group, so it may be forged", listener);
+      String problem =
+          FailureHeaders.of(letter) == null
+              ? "it has no failure headers, so name its target, as with 'dlq redrive --to'"
+              : "its headers name another topic or group, so it may be forged";
+      skip(letter, problem, listener);
       return;
     }
-    String topic = target(letter);
     if (!grownAt.containsKey(topic)) {
       grownAt.put(topic, lookUp(topic));
+      listener.sendingTo(topic);
     }
-    ProducerRecord<byte[], byte[]> copy = inOriginalPartition(copy(letter), letter);
+    ProducerRecord<byte[], byte[]> copy = inOriginalPartition(copy(letter, topic), letter);
     inFlight.add(new Send(letter, producer.send(copy)));
     inFlightBytes += length(copy.key()) + length(copy.value());
     copy.headers()
@@ -309,12 +361,12 @@ public final class Redrive {
   private void acknowledged(ConsumerRecord<byte[], byte[]> letter, RecordMetadata stored)
       throws InterruptedException {
     marker.add(letter);
-    if (waits) {
-      String name = letters.topic();
-      String topic = target(letter);
-      int end = name.length() - DeadLetterNames.SUFFIX.length();
-      String group = name.substring(topic.length() < end ? topic.length() + 1 : 0, end);
-      copies.add(group, new TopicPartition(topic, stored.partition()), stored.offset());
+    FailureHeaders origin = FailureHeaders.of(letter);
+    if (origin == null) {
+      sentWithoutOrigin++;
+    } else if (waits) {
+      var partition = new TopicPartition(origin.originTopic(), stored.partition());
+      copies.add(requireNonNull(origin.group()), partition, stored.offset());
     }
     if (++sent % MARK_EVERY == 0) {
       marker.store();
@@ -364,31 +416,24 @@ public final class Redrive {
   }
 
   /**
-   * Returns whether a dead letter's headers do not match its topic. Consumers write these headers,
-   * so without this check they could make an operator write to any topic.
+   * Returns the topic to which a dead letter is sent, or null if it has none. Headers that do not
+   * match the dead-letter topic give none. Consumers write these headers, so without this check
+   * they could make an operator write to any topic.
    */
-  public boolean isForged(ConsumerRecord<byte[], byte[]> letter) {
-    FailureHeaders headers = FailureHeaders.of(letter);
-    return headers != null
-        && (headers.group() == null
-            || !ConsumerConfig.deadLetterTopic(headers.originTopic(), headers.group())
-                .equals(letters.topic()));
-  }
-
-  /** Returns the topic to which a dead letter is sent, unless it is forged. */
-  public String target(ConsumerRecord<byte[], byte[]> letter) {
-    FailureHeaders headers = FailureHeaders.of(letter);
-    if (headers != null) {
-      return headers.originTopic();
+  private @Nullable String target(ConsumerRecord<byte[], byte[]> letter) {
+    FailureHeaders origin = FailureHeaders.of(letter);
+    if (origin == null) {
+      return defaultTarget;
     }
-    String name = letters.topic();
-    String withoutSuffix = name.substring(0, name.length() - DeadLetterNames.SUFFIX.length());
-    int group = withoutSuffix.lastIndexOf('.');
-    return group < 0 ? withoutSuffix : withoutSuffix.substring(0, group);
+    boolean matches =
+        origin.group() != null
+            && ConsumerConfig.deadLetterTopic(origin.originTopic(), origin.group())
+                .equals(letters.topic());
+    return matches ? origin.originTopic() : null;
   }
 
   /** The copy gets a new timestamp, so that neither retention nor a TTL removes it at once. */
-  private ProducerRecord<byte[], byte[]> copy(ConsumerRecord<byte[], byte[]> letter) {
+  private ProducerRecord<byte[], byte[]> copy(ConsumerRecord<byte[], byte[]> letter, String topic) {
     List<Header> headers = new ArrayList<>(FailureHeaders.without(letter.headers()));
     // Of the headers that steered the first delivery, only the priority applies again.
     TextHeaders.add(
@@ -400,8 +445,8 @@ public final class Redrive {
         headers,
         FailureHeaders.REDRIVE_GROUP,
         TextHeaders.text(letter.headers(), FailureHeaderNames.GROUP));
-    String scope = QueueHeaders.redriveScope(target(letter), letter.key(), letter.value());
+    String scope = QueueHeaders.redriveScope(topic, letter.key(), letter.value());
     TextHeaders.add(headers, QueueHeaders.REDRIVE_SCOPE, scope);
-    return ProducerRecord.of(target(letter), letter.key(), letter.value()).withHeaders(headers);
+    return ProducerRecord.of(topic, letter.key(), letter.value()).withHeaders(headers);
   }
 }

@@ -128,7 +128,7 @@ class DestructiveCommandsIT {
     "queue delete mailer --force, queue|30|-",
     "dlq purge orders.mailer.dlq, records|30|0",
     "dlq purge orders.mailer.dlq --key k0, open dead letters|30|20",
-    "dlq redrive orders.mailer.dlq, wouldRedrive|30",
+    "dlq redrive orders.mailer.dlq --to orders, wouldRedrive|30",
     "replica rebuild orders/0 --broker 1, B|a new copy",
     "user delete ann, ann|read topic orders|granted|-",
     "acl revoke ann read --topic orders, ann|read topic orders|granted|-"
@@ -180,8 +180,8 @@ class DestructiveCommandsIT {
         "queue alter @q --max-attempts 2; |7|2; queue describe @q; maxAttempts\\|2",
         "queue purge @q; queue|30|0; queue describe @q; ready\\|0",
         "queue delete @q --force; queue|30|-; queue describe @q; UNKNOWN_QUEUE",
-        "dlq purge @.@q.dlq -n 2; open dead letters|3|1; dlq redrive @.@q.dlq --dry-run; wouldRedrive\\|1",
-        "dlq redrive @.@q.dlq --no-wait; to @|3; topic sizes @; \\|0\\|33\\|",
+        "dlq purge @.@q.dlq -n 2; open dead letters|3|1; dlq redrive @.@q.dlq --to @ --dry-run; wouldRedrive\\|1",
+        "dlq redrive @.@q.dlq --to @; to @|3; topic sizes @; \\|0\\|33\\|",
         "user delete @; @|read topic @|granted|-; user delete @; no user @",
         "acl revoke @ read --topic @; granted|-; acl revoke @ read --topic @ --dry-run; no such ACL"
       })

@@ -255,6 +255,7 @@ class DlqIT {
                 "dlq",
                 "redrive",
                 "many.g.dlq",
+                "--to=many",
                 "--key",
                 "a",
                 "--count",
@@ -360,7 +361,7 @@ class DlqIT {
     }
     cluster.succeed("dlq", "purge", "bulk.g.dlq", "--key", "k7");
 
-    JsonObject result = json("dlq", "redrive", "bulk.g.dlq", "--no-wait", "--output=json");
+    JsonObject result = json("dlq", "redrive", "bulk.g.dlq", "--to=bulk", "--output=json");
 
     assertThat(result.get("open").getAsInt()).isZero();
     assertThat(cluster.succeed("consume", "bulk", "--format", "%k").out())
@@ -383,7 +384,7 @@ class DlqIT {
 
     assertThatThrownBy(
             () ->
-                new Redrive(client, letters, false, LONG)
+                new Redrive(client, letters, null, false, LONG)
                     .run(new DeadLetters.Selection(null, 9), failing))
         .hasMessage("halfway");
 
@@ -472,7 +473,12 @@ class DlqIT {
   void expiredCopiesDoNotCountAsProcessed() {
     cluster.succeed("topic", "create", "brief");
     cluster.succeed("queue", "create", "short", "-t", "brief", "--ttl", "1s");
-    cluster.succeedWith("job\n".repeat(20), "produce", "brief.short.dlq");
+    cluster.succeedWith(
+        "job\n".repeat(20),
+        "produce",
+        "brief.short.dlq",
+        "--header=failure-origin-topic=brief",
+        "--header=failure-group=short");
 
     assertThat(cluster.fail("dlq", "redrive", "brief.short.dlq"))
         .contains("stopped after 5 records", "up to 5 records expired");
@@ -482,7 +488,8 @@ class DlqIT {
   void secondRedriveIsRefusedUntilTheFirstHasEnded() throws InterruptedException {
     send("twice", 3, 3);
     kill("twice", 3);
-    var first = new Redrive(client, new DeadLetters(client, "twice.g.dlq", LONG), false, LONG);
+    var first =
+        new Redrive(client, new DeadLetters(client, "twice.g.dlq", LONG), null, false, LONG);
 
     first.run(
         new DeadLetters.Selection(null, 1),

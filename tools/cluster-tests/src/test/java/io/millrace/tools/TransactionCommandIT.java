@@ -87,7 +87,7 @@ class TransactionCommandIT {
     cluster.succeedWith("b\n", "produce", letters);
     abortOne(letters, () -> {});
 
-    JsonObject result = json("dlq redrive --no-wait " + letters);
+    JsonObject result = json("dlq redrive --to bills " + letters);
 
     assertThat(result.get("redriven").getAsLong()).isEqualTo(2);
     assertThat(result.get("open").getAsLong()).isZero();

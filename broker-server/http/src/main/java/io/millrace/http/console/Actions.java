@@ -8,18 +8,23 @@ import io.millrace.client.producer.ProducerConfig;
 import io.millrace.client.producer.ProducerRecord;
 import io.millrace.client.serialization.Serdes;
 import io.millrace.common.Header;
+import io.millrace.common.MillraceException;
 import io.millrace.http.server.HttpException;
 import io.millrace.http.server.Request;
 import io.millrace.inspect.DeadLetters;
 import io.millrace.inspect.GroupReset;
 import io.millrace.inspect.Offsets;
 import io.millrace.inspect.Redrive;
+import io.millrace.inspect.Shell;
 import java.nio.charset.StandardCharsets;
+import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
 import java.util.concurrent.Semaphore;
+import java.util.concurrent.TimeUnit;
 import java.util.function.Consumer;
 import java.util.stream.Collectors;
+import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -36,7 +41,15 @@ final class Actions {
   /** A redrive holds a few copies of a record on the broker's heap. */
   private static final long MAX_REDRIVEN_BYTES = 2 << 20;
 
+  private static final int MAX_VALUE_BYTES = 64 << 10;
+
   record Sent(int partition, long offset) {}
+
+  /** The {@code command} redrives all open dead letters, however many there are. */
+  record RedrivePlan(Redrive.Plan plan, String command) {}
+
+  /** Has a {@code limitMillis} if the console's time limit has ended the run. */
+  record RedriveDone(Redrive.Result result, @Nullable Long limitMillis) {}
 
   record ResetDone(List<GroupReset.Change> changes, String undoCommand) {}
 
@@ -57,6 +70,13 @@ final class Actions {
   }
 
   Sent send(Request request) throws InterruptedException {
+    int size = request.text("value").getBytes(StandardCharsets.UTF_8).length;
+    if (size > MAX_VALUE_BYTES) {
+      throw new HttpException(
+          413,
+          "The value has %s bytes, but the limit is %s. Use the command line"
+              .formatted(size, MAX_VALUE_BYTES));
+    }
     String key = request.has("key") ? request.text("key") : null;
     List<Header> headers =
         request
@@ -85,26 +105,61 @@ final class Actions {
 
   private static Header header(String line) {
     String[] parts = line.split("=", 2);
-    if (parts.length < 2) {
+    if (parts.length < 2 || parts[0].isBlank()) {
       throw new HttpException(400, "The header '" + line + "' is not of the form name=value");
     }
-    return new Header(parts[0], parts[1].getBytes(StandardCharsets.UTF_8));
+    return new Header(parts[0].strip(), parts[1].strip().getBytes(StandardCharsets.UTF_8));
   }
 
-  Redrive.Result redrive(Request request) throws InterruptedException {
+  /** Changes nothing. */
+  RedrivePlan planRedrive(Request request, @Nullable Path home) throws InterruptedException {
+    DeadLetters.Selection selection = selection(request);
+    String to = defaultTarget(request);
+    acquireTurn();
+    try {
+      var letters = new DeadLetters(client, request.text("topic"), SEND_TIMEOUT);
+      return new RedrivePlan(
+          new Redrive(client, letters, to, true, SEND_TIMEOUT).plan(selection),
+          "bin/millrace dlq redrive %s%s -- %s"
+              .formatted(
+                  Shell.quote(clusterOption(home)),
+                  to == null ? "" : " " + Shell.quote("--to=" + to),
+                  letters.topic()));
+    } finally {
+      redriving.release();
+    }
+  }
+
+  private static DeadLetters.Selection selection(Request request) {
     long count = request.number("count", 18);
     if (count == 0) {
       throw new HttpException(400, "The count is 0, but must be at least 1");
     }
-    if (!redriving.tryAcquire()) {
+    return new DeadLetters.Selection(null, count, MAX_REDRIVEN_BYTES);
+  }
+
+  private static @Nullable String defaultTarget(Request request) {
+    return request.has("to") ? request.text("to") : null;
+  }
+
+  private void acquireTurn() throws InterruptedException {
+    if (!redriving.tryAcquire(Calls.TIMEOUT.toMillis(), TimeUnit.MILLISECONDS)) {
       throw new HttpException(503, "This console is already redriving. Retry when that has ended");
     }
+  }
+
+  RedriveDone redrive(Request request) throws InterruptedException {
+    DeadLetters.Selection selection = selection(request);
+    acquireTurn();
     try {
       var letters = new DeadLetters(client, request.text("topic"), SEND_TIMEOUT);
       // The event comes first, because a redrive that fails may have sent some records.
       events.accept(
           "requested a redrive of %s of the %s open dead letters in %s"
-              .formatted(Math.min(count, letters.open()), letters.open(), letters.topic()));
+              .formatted(
+                  Math.min(selection.maxRecords(), letters.open()),
+                  letters.open(),
+                  letters.topic()));
       Deadline deadline = Deadline.after(REDRIVE_MILLIS);
 
       var listener =
@@ -119,25 +174,40 @@ final class Actions {
               return deadline.remainingMillis() > 0;
             }
           };
-      return new Redrive(client, letters, true, SEND_TIMEOUT)
-          .run(new DeadLetters.Selection(null, count, MAX_REDRIVEN_BYTES), listener);
+      Redrive.Result result =
+          new Redrive(client, letters, defaultTarget(request), true, SEND_TIMEOUT)
+              .run(selection, listener);
+      boolean cutShort = result.problem() != null && deadline.remainingMillis() == 0;
+      return new RedriveDone(result, cutShort ? REDRIVE_MILLIS : null);
     } finally {
       redriving.release();
     }
   }
 
-  /** Fails while the group has members. */
-  ResetDone reset(Request request) throws InterruptedException {
-    GroupReset reset = planReset(request);
-    // Without an address, the command would go to the local cluster of whoever runs it.
-    String brokers =
-        Calls.await(client.admin().describeCluster()).brokers().stream()
+  /**
+   * Returns the option that directs a command to this cluster. Without one, it would go to the
+   * local cluster of whoever runs it. A local cluster's home also supplies the credentials.
+   */
+  private String clusterOption(@Nullable Path home) throws InterruptedException {
+    return home != null
+        ? "--home=" + home
+        : Calls.await(client.admin().describeCluster()).brokers().stream()
             .map(broker -> new BrokerAddress(broker.host(), broker.port()).toString())
-            .collect(Collectors.joining(","));
-    String undo = reset.undoCommand(List.of("--bootstrap=" + brokers));
+            .collect(Collectors.joining(",", "--bootstrap=", ""));
+  }
+
+  /** Fails while the group has members. */
+  ResetDone reset(Request request, @Nullable Path home) throws InterruptedException {
+    GroupReset reset = planReset(request);
+    String undo = reset.undoCommand(List.of(clusterOption(home)));
     // This comes first, because a reset that fails may have changed something.
     LOG.info("Resetting a group's offsets. To go back: {}", undo);
-    Calls.await(reset.apply(client.admin(), false));
+    try {
+      Calls.await(reset.apply(client.admin(), false));
+    } catch (MillraceException e) {
+      // The console does not offer what the broker advises.
+      throw new MillraceException(e.code(), e.text().replace(", or force the operation", ""), e);
+    }
     String event = "reset group %s in %s. To go back: ".formatted(reset.group(), reset.topic());
     events.accept(
         event

@@ -6,7 +6,9 @@ import io.millrace.broker.cluster.metadata.state.MetadataState;
 import io.millrace.broker.cluster.metadata.state.TopicEntry;
 import io.millrace.client.MillraceClient;
 import io.millrace.client.admin.Admin;
+import io.millrace.client.admin.CommittedOffset;
 import io.millrace.client.admin.OffsetSpec;
+import io.millrace.client.admin.ProcessedRange;
 import io.millrace.client.admin.QueueAdmin;
 import io.millrace.client.admin.TopicDescription;
 import io.millrace.client.consumer.ConsumerRecord;
@@ -116,7 +118,14 @@ final class RecordApi {
       @Nullable Preview reason,
       @Nullable Preview stack) {}
 
-  record DeadLetters(String topic, int partition, long stored, long open, long firstOpen) {}
+  /** The records from {@code firstOpen} on are open, except for those in {@code closed}. */
+  record DeadLetters(
+      String topic,
+      int partition,
+      long stored,
+      long open,
+      long firstOpen,
+      List<ProcessedRange> closed) {}
 
   private final MillraceClient client;
   private final Admin admin;
@@ -354,9 +363,12 @@ final class RecordApi {
     }
   }
 
-  /** Returns a queue's oldest waiting jobs. */
+  /** Returns a queue's oldest waiting jobs. Fails unless every partition responds. */
   List<Job> waiting(String name) throws InterruptedException {
     QueueAdmin.Description queue = Calls.await(admin.queues().peek(name, PAGE_RECORDS));
+    if (!queue.errors().isEmpty()) {
+      throw new HttpException(503, "The waiting jobs are unknown: " + queue.errors().get(0));
+    }
     List<Job> jobs = new ArrayList<>();
     for (QueueAdmin.WaitingRecord waiting : queue.waiting()) {
       QueueAdmin.RecordStatus status = waiting.status();
@@ -475,9 +487,15 @@ final class RecordApi {
       long start = requireNonNull(starts.get(each));
       long end = requireNonNull(ends.get(each));
       if (end > start) {
-        long open = DeadLetterTopics.countOpen(start, end, marks.get(each));
-        long firstOpen = DeadLetterTopics.firstOpen(start, marks.get(each));
-        rows.add(new DeadLetters(each.topic(), each.partition(), end - start, open, firstOpen));
+        CommittedOffset mark = marks.get(each);
+        rows.add(
+            new DeadLetters(
+                each.topic(),
+                each.partition(),
+                end - start,
+                DeadLetterTopics.countOpen(start, end, mark),
+                DeadLetterTopics.firstOpen(start, mark),
+                mark == null ? List.of() : mark.processedAbove()));
       }
     }
     return rows;

@@ -36,8 +36,8 @@ record RecordFilter(
     return new RecordFilter(
         request.has("key") ? key(request.text("key"), request.has("hex")) : null,
         request.has("value") ? utf8(request.text("value")) : null,
-        header != null && header.length == 2 ? utf8(header[0]) : null,
-        header != null ? utf8(header[header.length - 1]) : null);
+        header != null && header.length == 2 ? utf8(header[0].strip()) : null,
+        header != null ? utf8(header[header.length - 1].strip()) : null);
   }
 
   static ByteBuffer key(String text, boolean hex) {

@@ -2,6 +2,7 @@ package io.millrace.http.console;
 
 import io.millrace.auth.Principal;
 import io.millrace.broker.BrokerServices;
+import io.millrace.broker.config.BrokerConfig;
 import io.millrace.common.ErrorCode;
 import io.millrace.common.MillraceException;
 import io.millrace.common.Outcome;
@@ -13,7 +14,10 @@ import io.millrace.http.server.Response;
 import io.millrace.http.server.Route;
 import io.millrace.inspect.ClusterHealth;
 import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
 import java.util.Map;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Serves the console's files and its JSON endpoints. Connects to the cluster on first use.
@@ -55,11 +59,18 @@ public final class WebConsole implements Route, AutoCloseable {
     } catch (IllegalArgumentException e) {
       throw new HttpException(400, String.valueOf(e.getMessage()));
     } catch (MillraceException e) {
-      throw new HttpException(
-          statusOf(e.code()),
-          e.getMessage()
-              + (request.isPost() && e.outcome() == Outcome.UNKNOWN ? " (outcome unknown)" : ""));
+      // The page takes 504 for an unknown outcome, whether it comes from here or from a proxy.
+      boolean unknown = request.isPost() && e.outcome() == Outcome.UNKNOWN;
+      throw new HttpException(unknown ? 504 : statusOf(e.code()), e.getMessage());
     }
+  }
+
+  /** Returns the cluster's directory if {@code cluster up} has started this broker. */
+  private @Nullable Path home() {
+    Path instance = Path.of(broker.config().get(BrokerConfig.CLUSTER_INSTANCE));
+    return instance.isAbsolute() && Files.exists(instance.resolve("cluster.json"))
+        ? instance
+        : null;
   }
 
   private Object act(Actions actions, Request request) throws InterruptedException {
@@ -70,7 +81,7 @@ public final class WebConsole implements Route, AutoCloseable {
     return switch (request.path()) {
       case "/api/send" -> actions.send(request);
       case "/api/redrive" -> actions.redrive(request);
-      case "/api/reset" -> actions.reset(request);
+      case "/api/reset" -> actions.reset(request, home());
       default -> throw new HttpException(404, "Not found");
     };
   }
@@ -89,6 +100,7 @@ public final class WebConsole implements Route, AutoCloseable {
       case "/api/key-partitions" ->
           session.records().keyPartitions(request, broker.metadata().state());
       case "/api/reset-plan" -> session.actions().planReset(request);
+      case "/api/redrive-plan" -> session.actions().planRedrive(request, home());
       case "/api/waiting" -> session.records().waiting(request.text("name"));
       case "/api/actions" -> Map.of("allowed", allowsActions);
       case "/api/history" ->

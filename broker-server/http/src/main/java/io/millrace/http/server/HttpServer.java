@@ -50,7 +50,9 @@ public final class HttpServer implements AutoCloseable {
   static final int MAX_CONNECTIONS = 256;
   private static final int MAX_CONNECTION_SECONDS = 30;
   private static final int CLOSE_SECONDS = 5;
-  private static final int MAX_BODY_BYTES = 64 * 1024;
+
+  /** Fits the largest value that the console sends, and as much again for the other fields. */
+  private static final int MAX_BODY_BYTES = 128 * 1024;
 
   /** Fits an offset for each partition of a topic. */
   private static final int MAX_REQUEST_LINE_BYTES = 16 * 1024;

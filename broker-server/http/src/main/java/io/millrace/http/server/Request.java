@@ -17,7 +17,8 @@ import org.jspecify.annotations.Nullable;
  * @param path the decoded path. It starts with a slash and has no dot segments, repeated slashes,
  *     backslashes or control characters.
  * @param parameters the first value of each query parameter, or of each form field of a POST,
- *     decoded
+ *     decoded. A form may be followed by a line break and the field {@code value} without encoding,
+ *     which would triple its size.
  * @param isPost whether it is a POST, which is then known to come from a page of this server
  * @param onLogin charges the request to its user, or throws {@link HttpException} if that user has
  *     too many pending requests
@@ -72,7 +73,14 @@ public record Request(
       throw new HttpException(400, "The path must be absolute and normalized");
     }
     Map<String, String> parameters = new HashMap<>();
-    QueryStringDecoder fields = form == null ? target : new QueryStringDecoder(form, false);
+    QueryStringDecoder fields = target;
+    if (form != null) {
+      String[] parts = form.split("\n", 2);
+      fields = new QueryStringDecoder(parts[0], false);
+      if (parts.length == 2) {
+        parameters.put("value", parts[1]);
+      }
+    }
     fields.parameters().forEach((name, values) -> parameters.put(name, values.get(0)));
     return new Request(
         target.path(), form != null, Map.copyOf(parameters), credentials, account -> {});

@@ -2,7 +2,7 @@
 
 import { html, useRef, useState } from './preact.js';
 import { ONCE, post, useApi } from './api.js';
-import { count, plural } from './format.js';
+import { count, duration, plural, sum, ZONE } from './format.js';
 import { Feed, numberColumn, recordLink, Table } from './widgets.js';
 
 const OFF = 'Actions are off. They need logins, or a cluster that listens only on loopback.';
@@ -10,48 +10,58 @@ const OFF = 'Actions are off. They need logins, or a cluster that listens only o
 /** The most dead letters of one redrive, which then takes about fifteen seconds. */
 const MAX_REDRIVE = 1000;
 
-/** `run` gets the form's fields, and returns the text for success. */
-function Action({ label, title, run, disabled, ready = true, onOpen, children }) {
+const UNKNOWN = 'The outcome is unknown, so check it before you repeat this action.';
+
+/**
+ * Only the Confirm button calls `run`, which gets the form's fields and returns `{ level, text }`.
+ * The outcome replaces the form, whose preview is then out of date. With `correctable`, the form
+ * stays after a rejection.
+ */
+function Action({ label, title, run, disabled, ready = true, correctable, onOpen, children }) {
   const allowed = useApi('actions', {}, ONCE).data?.allowed;
   const dialog = useRef();
-  const [{ level, text, busy }, setStatus] = useState({});
-  function submit(event) {
-    event.preventDefault();
+  const [{ level, text, busy, ended }, setStatus] = useState({});
+  function confirm(event) {
     setStatus({ text: 'Working…', busy: true });
-    run(Object.fromEntries(new FormData(event.target))).then(
-      result => setStatus({ level: 'good', text: result }),
-      error => setStatus({ level: 'bad', text: error.message }));
+    run(Object.fromEntries(new FormData(event.target.form))).then(
+      result => setStatus({ level: 'good', ended: true, ...result }),
+      error => setStatus(error.unknown
+        ? { level: 'warn', ended: true, text: `${UNKNOWN} ${error.message}` }
+        : { level: 'bad', ended: !correctable, text: error.message }));
   }
   function open() {
-    if (!busy) setStatus({});
-    onOpen?.();
+    if (!busy) {
+      setStatus({});
+      onOpen?.();
+    }
     dialog.current.showModal();
   }
   return html`
     <button onClick=${open} disabled=${disabled}>${label}…</button>
     <dialog ref=${dialog}>
-      <form class="stack" onSubmit=${submit}>
+      <form class="stack" onSubmit=${event => event.preventDefault()}>
         <h2>${title}</h2>
-        ${allowed === false ? html`<p class="notice warn">${OFF}</p>` : level !== 'good' && children}
+        ${allowed === false ? html`<p class="notice warn">${OFF}</p>` : !ended && children}
         ${text && html`<div class="notice ${level}">${text}</div>`}
         <div class="toolbar">
           <button type="button" onClick=${() => dialog.current.close()}>
             ${text ? 'Close' : 'Cancel'}
           </button>
-          ${allowed && level !== 'good' && html`
-            <button class="leader" disabled=${busy || !ready}>Confirm</button>`}
+          ${allowed && !ended && html`
+            <button type="button" class="leader" disabled=${busy || !ready}
+              onClick=${confirm}>Confirm</button>`}
         </div>
       </form>
     </dialog>`;
 }
 
 export function SendRecord({ topic }) {
-  async function send(fields) {
-    const { partition, offset } = await post('send', { ...fields, topic });
-    return html`Stored in ${recordLink(topic, partition, offset)}.`;
+  async function send({ value, ...fields }) {
+    const { partition, offset } = await post('send', { ...fields, topic }, value);
+    return { text: html`Stored in ${recordLink(topic, partition, offset)}.` };
   }
   return html`
-    <${Action} label="Send a record" title="Send a record to ${topic}" run=${send}>
+    <${Action} label="Send a record" title="Send a record to ${topic}" run=${send} correctable>
       <p>Every group and queue of this topic will process it. It cannot be taken back.</p>
       <input name="key" placeholder="Key (optional)" aria-label="Key" />
       <textarea name="value" rows="6" placeholder="Value" aria-label="Value" />
@@ -60,20 +70,43 @@ export function SendRecord({ topic }) {
     <//>`;
 }
 
-export function RedriveLetters({ topic, open }) {
-  const wanted = Math.min(open, MAX_REDRIVE);
+export function RedriveLetters({ topic, open, topics }) {
+  const [{ opened = 0, to = '' }, setFields] = useState({}); // Each opening gets a new preview.
+  const query = { topic, to, count: MAX_REDRIVE, opened };
+  const preview = useApi('redrive-plan', query, ONCE, opened ? {} : null);
+  const { targets = {}, skipped, withoutOrigin } = preview.data?.plan ?? {};
+  const wanted = sum(Object.values(targets), letters => letters);
   async function redrive() {
-    const { sent, processed, problem } = await post('redrive', { topic, count: wanted });
-    const summary = `Redrove ${count(sent)} of ${count(wanted)}; ${count(processed)} processed.`;
-    if (problem) throw new Error(`${summary} ${problem[0].toUpperCase()}${problem.slice(1)}.`);
-    return summary;
+    const { result: { sent, processed, problem }, limitMillis } =
+      await post('redrive', { topic, to, count: wanted + skipped });
+    const sentences = [
+      `Redrove ${count(sent)} of ${count(wanted + skipped)}; ${count(processed)} processed.`,
+      to && `A record without failure headers goes to ${to}, and never counts as processed.`,
+      limitMillis && `The console ends a redrive after ${duration(limitMillis)}.`,
+      problem && `${problem[0].toUpperCase()}${problem.slice(1)}.`,
+    ];
+    return { level: problem ? 'bad' : 'good', text: sentences.filter(Boolean).join(' ') };
   }
+  const describe = ({ command }) => html`
+    ${Object.entries(targets).map(([target, letters]) => html`
+      <p>Send ${plural(letters, 'open dead letter')} to <strong>${target}</strong>?</p>`)}
+    ${skipped > 0 && html`<p>Without a valid origin, and left open: ${count(skipped)}.</p>`}
+    ${wanted + skipped === MAX_REDRIVE && html`
+      <p>The console takes ${count(MAX_REDRIVE)} at a time. For all at once, run:</p>
+      <p class="block wrap"><code>${command}</code></p>`}`;
   return html`
-    <${Action} label="Redrive" title="Redrive ${topic}" run=${redrive} disabled=${!open}>
-      <p>Send ${plural(wanted, 'open dead letter')} back to the group or queue that failed?</p>
-      <p>Open dead letters: ${count(open)} now, ${count(open - wanted)} afterwards.</p>
-      ${open > wanted && html`
-        <p>For all ${count(open)} at once, run <code>millrace dlq redrive ${topic}</code>.</p>`}
+    <${Action} label="Redrive" title="Redrive ${topic}" run=${redrive} disabled=${!open}
+      ready=${wanted > 0} onOpen=${() => setFields({ opened: opened + 1 })}>
+      <p>A dead letter returns to the group or queue that its failure headers name.</p>
+      ${(withoutOrigin > 0 || to) && html`
+        <label>Those without such headers go to all groups and queues of this topic:
+          <select name="to" value=${to}
+            onChange=${event => setFields({ opened, to: event.target.value })}>
+            <option value="">None: leave them open</option>
+            ${topics.map(({ name }) => html`<option value=${name}>${name}</option>`)}
+          </select>
+        </label>`}
+      ${opened > 0 && html`<${Feed} feed=${preview}>${describe}<//>`}
     <//>`;
 }
 
@@ -98,10 +131,11 @@ export function ResetGroup({ group, topics }) {
   const change = ({ target }) => setFields(old => ({ ...old, [target.name]: target.value }));
   async function reset() {
     const done = await post('reset', { group, topic, position: preview.data.to });
-    return html`
+    const text = html`
       <p>Reset ${plural(done.changes.length, 'partition')}. To go back, run:</p>
       <p class="block"><code>${done.undoCommand}</code></p>
       ${resetTable(done)}`;
+    return { text };
   }
   return html`
     <${Action} label="Reset offsets" title="Reset the offsets of ${group}" run=${reset}
@@ -117,8 +151,9 @@ export function ResetGroup({ group, topics }) {
         <option value="time">To a time</option>
       </select>
       ${to === 'time' && html`
-        <input name="time" type="datetime-local" step="1" aria-label="Time" value=${time}
-          onChange=${change} />`}
+        <label>Time (${ZONE})
+          <input name="time" type="datetime-local" step="1" value=${time} onChange=${change} />
+        </label>`}
       ${complete && html`<h3>Preview</h3><${Feed} feed=${preview}>${resetTable}<//>`}
     <//>`;
 }

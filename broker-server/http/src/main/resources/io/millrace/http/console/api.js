@@ -20,10 +20,16 @@ async function call(url, timeoutMillis, options = {}) {
 export const get = (endpoint, params) =>
   call(`api/${endpoint}?${new URLSearchParams(params)}`, TIMEOUT_MILLIS);
 
-export const post = (endpoint, params) =>
+/**
+ * Runs an action. Its error is marked `unknown` unless the broker has rejected it, with a status
+ * below 500 or with 503. The `value` follows the form unencoded, as `Request` describes.
+ */
+export const post = (endpoint, params, value = '') =>
   call(`api/${endpoint}`, ACTION_TIMEOUT_MILLIS, {
     method: 'POST',
-    body: new URLSearchParams(params),
+    body: `${new URLSearchParams(params)}\n${value}`,
+  }).catch(error => {
+    throw Object.assign(error, { unknown: !(error.status < 500 || error.status === 503) });
   });
 
 /**

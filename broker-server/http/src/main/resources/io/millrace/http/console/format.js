@@ -19,6 +19,9 @@ export const plural = (number, noun) => `${count(number)} ${noun}${number === 1 
 /** Turns a protocol constant such as `ROLE_LEADER` into "leader". */
 export const constant = name => name.toLowerCase().split('_').slice(1).join(' ');
 
+/** The time zone in which times are shown and entered. */
+export const ZONE = Intl.DateTimeFormat().resolvedOptions().timeZone;
+
 /** Formats a local time, with the date unless it is today. */
 export const time = orDash(millis => {
   const date = new Date(millis);

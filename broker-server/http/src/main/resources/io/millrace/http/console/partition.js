@@ -87,8 +87,7 @@ function ConsumerLanes({ axis, topic, partition, queues }) {
     <//>`;
   const queueLanes = all => all.filter(queue => queue.spec.topic === topic).map(queue => {
     const state = queue.partitions.find(each => each.partition === partition);
-    if (!state) return null;
-    return lane('queue', { name: queue.name, offset: state.offset, lag: state.unfinished });
+    return lane('queue', { name: queue.name, offset: state?.offset, lag: state?.unfinished });
   });
   return html`
     <${Feed} feed=${useApi('positions', { topic, partition })}>

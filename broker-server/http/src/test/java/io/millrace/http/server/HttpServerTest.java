@@ -131,6 +131,15 @@ class HttpServerTest {
   }
 
   @Test
+  void takesAnUnencodedValueOf64KibAfterTheForm() throws IOException {
+    String value = "%&+\n".repeat(16 * 1024);
+    String post = "POST /a HTTP/1.1\r\nHost: localhost\r\nOrigin: http://localhost\r\n";
+    String body = "k=a+b\n" + value;
+    assertThat(read(send(post + "Content-Length: " + body.length() + "\r\n\r\n" + body)))
+        .contains("k=a b", "value=" + value);
+  }
+
+  @Test
   void acceptsAPostOnlyFromItsOwnOrigin() throws IOException {
     String post = "POST /a HTTP/1.1\r\nHost: %s\r\n%sContent-Length: 5\r\n\r\nk=a+b";
     assertThat(read(send(post.formatted("localhost:1", "Origin: http://localhost:1\r\n"))))

@@ -127,6 +127,20 @@ final class Browser implements AutoCloseable {
     run(script, Map.of("name", name, "value", value));
   }
 
+  /** Types into a named field of the open dialog, and presses Enter. */
+  void enter(String name, String text) throws IOException, InterruptedException {
+    JsonNode field = run("return document.querySelector(`[open] [name=${arguments[0]}]`)", name);
+    String path = "/element/" + field.elements().next().asText() + "/value";
+    send("POST", path, Map.of("text", text + "\uE007"));
+  }
+
+  /** Sets the width of the page, which can be less than that of the smallest window. */
+  void resize(int width) throws IOException, InterruptedException {
+    var size = Map.of("width", width, "height", 1800, "deviceScaleFactor", 1, "mobile", false);
+    var command = Map.of("cmd", "Emulation.setDeviceMetricsOverride", "params", size);
+    send("POST", "/goog/cdp/execute", command);
+  }
+
   /** Saves the window in {@code target/screenshots}, for reviews and for the guide. */
   void screenshot(String name) throws IOException, InterruptedException {
     Path directory = Files.createDirectories(Path.of("target", "screenshots"));

@@ -320,7 +320,7 @@ class ConsoleIT {
     var producer = client.producer(Serdes.string(), Serdes.string());
     producer.send(ProducerRecord.of("big.g.dlq", "k0", "v"));
     producer.send(ProducerRecord.of("big.g.dlq", "k1", "v".repeat(3 << 20))).join();
-    String error = post(cluster, "redrive", "topic=big.g.dlq&count=2").body();
+    String error = post(cluster, "redrive", "topic=big.g.dlq&to=big&count=2").body();
     client.admin().deleteTopic("big.g.dlq").join();
     assertThat(error).contains("offset 1 ", "use millrace dlq");
     assertThat(search("big", "key=k0")).containsExactly(0L);

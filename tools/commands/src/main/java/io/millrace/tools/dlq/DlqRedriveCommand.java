@@ -11,7 +11,6 @@ import io.millrace.tools.cli.Quantities;
 import io.millrace.tools.cli.Throttler;
 import java.util.LinkedHashMap;
 import java.util.Map;
-import java.util.TreeMap;
 import java.util.concurrent.atomic.AtomicBoolean;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Mixin;
@@ -29,6 +28,14 @@ import picocli.CommandLine.Option;
 final class DlqRedriveCommand extends ClientCommand {
 
   @Mixin private DeadLetterOptions options;
+
+  @Option(
+      names = "--to",
+      paramLabel = "TOPIC",
+      description =
+          "Topic for records without failure headers. All of its groups process them, and the"
+              + " command waits for none. Default: they stay open")
+  private String defaultTarget;
 
   @Option(
       names = "--rate",
@@ -51,9 +58,9 @@ final class DlqRedriveCommand extends ClientCommand {
     String topic = options.topic();
     DeadLetters letters = options.open(client(), requestTimeout());
 
-    var redrive = new Redrive(client(), letters, !noWait, requestTimeout());
+    var redrive = new Redrive(client(), letters, defaultTarget, !noWait, requestTimeout());
     if (dryRun.stops(progress())) {
-      dryRun(letters, selection, redrive);
+      show(redrive.plan(selection));
       return;
     }
     var ending = new AtomicBoolean();
@@ -95,32 +102,25 @@ final class DlqRedriveCommand extends ClientCommand {
     }
 
     @Override
+    public void sendingTo(String topic) {
+      progress.step("redriving to " + topic);
+    }
+
+    @Override
     public void skipped(String text) {
       progress.step("skipped " + text);
     }
   }
 
-  private void dryRun(DeadLetters letters, DeadLetters.Selection selection, Redrive redrive)
-      throws InterruptedException {
-    Map<String, Object> targets = new TreeMap<>();
-    long[] count = {0};
-    long[] forged = {0};
-    letters.forEachOpen(
-        selection,
-        letter -> {
-          if (redrive.isForged(letter)) {
-            forged[0]++;
-          } else {
-            count[0]++;
-            targets.merge(redrive.target(letter), 1L, (a, b) -> (Long) a + (Long) b);
-          }
-          return true;
-        });
+  private void show(Redrive.Plan plan) {
     Map<String, Object> fields = new LinkedHashMap<>();
-    fields.put("topic", letters.topic());
-    fields.put("wouldRedrive", count[0]);
-    fields.put("wouldSkip", forged[0]);
-    targets.forEach((target, letterCount) -> fields.put("to " + target, letterCount));
+    fields.put("topic", options.topic());
+    fields.put("wouldRedrive", plan.targets().values().stream().mapToLong(count -> count).sum());
+    fields.put("wouldSkip", plan.skipped());
+    plan.targets().forEach((target, count) -> fields.put("to " + target, count));
     output().fields(fields);
+    if (plan.withoutOrigin() > 0 && defaultTarget == null) {
+      progress().step("records without failure headers stay open, unless --to names a topic");
+    }
   }
 }
