@@ -242,7 +242,7 @@ class ConsoleBrowserIT {
       browser.awaitText(".records", "21 offsets and found 10 records. 1 partition left");
       browser.screenshot("find-key");
       browser.click("Continue");
-      browser.awaitText(".records", "33 offsets and found 6 records. That is the end");
+      browser.awaitText(".records", "33 offsets and found 16 records. That is the end");
 
       browser.fill(Map.of("time", soon.toString()));
       browser.click("Find");
