@@ -8,7 +8,7 @@ import { compact, count, duration, plural, sum, time } from './format.js';
 import { isLagComplete, rate, useSeries } from './history.js';
 import { Rows } from './records.js';
 import {
-  Badge, Card, column, Empty, Facts, Feed, link, nameLink, numberColumn, partitionLink,
+  Badge, Card, column, Empty, Facts, Feed, link, nameLink, numberColumn, Outage, partitionLink,
   recordLink, Table, Warnings,
 } from './widgets.js';
 
@@ -40,27 +40,29 @@ const deadLetterColumn = (cluster, feed) =>
   column('Open dead letters', row => openDeadLetters(row.name, cluster, feed), 'number');
 
 export function Groups({ cluster, groups, deadLetters }) {
+  const complete = groups.data && isLagComplete(cluster, groups.data);
+  const total = number => (complete || number ? number : undefined);
   const members = group => (group.state === 'UNKNOWN' ? undefined : group.members);
-  const why = group => (isLagComplete(cluster, groups.data)
-    ? groups.data.trends[groups.data.groups.indexOf(group)]
-    : 'unknown');
+  const why = group =>
+    (complete ? groups.data.trends[groups.data.groups.indexOf(group)] : 'unknown');
   const columns = [
     column('Group', group => nameLink('group', group.name)),
+    numberColumn('Lag', group => total(group.lagRecords)),
+    column('Why', why, 'wrap'),
     column('State', group => groupState(group.state)),
     numberColumn('Members', members),
-    numberColumn('Partitions', group => group.partitions),
-    numberColumn('Lag', group => group.lagRecords),
+    numberColumn('Partitions', group => total(group.partitions)),
     numberColumn('Oldest unprocessed', group => group.lagTime || undefined, duration),
     numberColumn('Retention left', group => group.retentionLeft, duration),
     deadLetterColumn(cluster, deadLetters),
-    column('Why', why, 'wrap'),
   ];
   return html`
     <${Card} title="Consumer groups">
       <${Feed} feed=${groups}>${listing => html`
-        ${!isLagComplete(cluster, listing) && html`
-          <p class="notice warn">Incomplete: some partitions have no reachable leader.</p>`}
-        <${Table} columns=${columns} rows=${listing.groups} empty="No consumer groups found." />`}
+        ${!complete && html`
+          <p class="notice warn">Incomplete: groups may be missing, and numbers too low.</p>`}
+        <${Table} columns=${columns} rows=${listing.groups}
+          empty=${complete ? 'No consumer groups found.' : 'The groups are unknown.'} />`}
       <//>
     <//>`;
 }
@@ -75,7 +77,10 @@ function waitReason({ ready, inFlight, delayed, blocked, dead, unindexed }) {
   return inFlight ? 'being processed' : 'up to date';
 }
 
-function queueReason({ counts, partitions, errors }) {
+function queueReason({ spec, counts, partitions, errors }, cluster) {
+  const topic = cluster.topics.find(each => each.name === spec.topic);
+  const lost = errors.length > 0 && topic?.partitions.find(each => !each.leader);
+  if (lost) return `${spec.topic}-${lost.partition} has no leader`;
   return errors[0] ?? partitions.find(each => each.problem)?.problem ?? waitReason(counts);
 }
 
@@ -92,10 +97,11 @@ const QUEUE_COLUMNS = [
 export function Queues({ cluster, queues, deadLetters }) {
   const columns = [
     column('Queue', queue => nameLink('queue', queue.name)),
+    numberColumn('Unfinished', queue => queue.unfinished),
+    column('Why', queue => queueReason(queue, cluster), 'wrap'),
     column('Topic', queue => nameLink('topic', queue.spec.topic)),
     ...QUEUE_COLUMNS,
     deadLetterColumn(cluster, deadLetters),
-    column('Why', queueReason, 'wrap'),
   ];
   return html`
     <${Card} title="Queues">
@@ -106,6 +112,7 @@ export function Queues({ cluster, queues, deadLetters }) {
 }
 
 export const ConsumersPage = ({ cluster, groups, queues, deadLetters, backlog }) => html`
+  <${Outage} cluster=${cluster} />
   <${LagChart} backlog=${backlog} />
   <${Groups} ...${{ cluster, groups, deadLetters }} />
   <${Queues} ...${{ cluster, queues, deadLetters }} />`;
@@ -150,7 +157,8 @@ export function GroupPage({ params: { name }, cluster, backlog }) {
   // Stuck partitions come first. Normal lag is ignored, so that rows keep their order.
   const isStuck = row => row.committed === undefined || row.lagMillis > NORMAL_LAG_MILLIS;
   return html`
-    <${Feed} feed=${feed}>${group => html`
+    ${!feed.data && html`<h1>Group ${name}</h1>`}
+    <${Feed} feed=${feed} cluster=${cluster}>${group => html`
       <div class="heading">
         <h1>Group ${name} ${groupState(group.state)}
           ${group.protocol === 'kafka' && html`<${Badge}>Kafka<//>`}</h1>
@@ -161,7 +169,10 @@ export function GroupPage({ params: { name }, cluster, backlog }) {
       <${Warnings} messages=${group.errors} />
       <${LagChart} backlog=${backlog} names=${[name]} />
       <${Card} title="Partitions">
-        <${Table} columns=${partitionColumns} empty="The group has no committed offsets."
+        <${Table} columns=${partitionColumns}
+          empty=${group.errors.length && cluster.outage
+            ? 'The offsets are unknown.'
+            : 'The group has no committed offsets.'}
           rows=${group.partitions.toSorted((a, b) => isStuck(b) - isStuck(a))} />
       <//>
       <${Card} title="Members">
@@ -170,7 +181,9 @@ export function GroupPage({ params: { name }, cluster, backlog }) {
     <//>`;
 }
 
-function WaitingJobs({ name, topic }) {
+function WaitingJobs({ queue: { name, spec, counts, unfinished }, known }) {
+  const feed = useApi('waiting', { name }, 2000);
+  const none = known && !feed.error && unfinished === counts.inFlight + counts.dead;
   const until = job => job.untilMillis && ` until ${time(job.untilMillis)}`;
   const columns = [
     column('State', job => html`${job.state.toLowerCase()}${until(job)}`, 'narrow'),
@@ -178,9 +191,10 @@ function WaitingJobs({ name, topic }) {
   ];
   return html`
     <${Card} title="Waiting jobs" aside="the oldest ten">
-      <${Feed} feed=${useApi('waiting', { name }, 2000)}>${jobs => html`
+      <${Feed} feed=${feed}>${jobs => html`
         <${Rows} records=${jobs.map(job => ({ ...job, ...job.record }))} extraColumns=${columns}
-          topic=${topic} empty="No job is waiting." />`}
+          topic=${spec.topic}
+          empty=${none ? 'No job is waiting.' : 'The waiting jobs are unknown.'} />`}
       <//>
     <//>`;
 }
@@ -207,9 +221,10 @@ const WORKER_COLUMNS = [
   numberColumn('Leased jobs', ([, leased]) => leased),
 ];
 
-function Queue({ queue, backlog }) {
+function Queue({ queue, stale, cluster, backlog }) {
   const { name, spec, counts, partitions, dead, consumers, errors } = queue;
   const { topic } = spec;
+  const known = counts && !stale;
   const settings = {
     'Topic': nameLink('topic', topic),
     'Lease': duration(spec.lease),
@@ -240,8 +255,10 @@ function Queue({ queue, backlog }) {
   return html`
     <div class="heading"><h1>Queue ${name}</h1><${Facts} facts=${settings} /></div>
     ${errors.length > 0 && html`
+      <${Outage} cluster=${cluster} />
       <p class="notice warn">
-        Incomplete: ${errors[0]}${errors.length > 1 && ` (and ${errors.length - 1} more)`}
+        Incomplete: ${queueReason(queue, cluster)}
+        ${errors.length > 1 && ` (and ${errors.length - 1} more)`}
       </p>`}
     <div class="columns">
       <${Card} title="Totals" aside="since the queue was created"><${Facts} facts=${totals} /><//>
@@ -250,20 +267,24 @@ function Queue({ queue, backlog }) {
     <div class="columns">
       <${Rates} queue=${queue} />
       <${Card} title="Workers">
-        <${Table} columns=${WORKER_COLUMNS} rows=${Object.entries(consumers)} empty="No workers." />
+        <${Table} columns=${WORKER_COLUMNS} rows=${Object.entries(consumers)}
+          empty=${known ? 'No workers.' : 'The workers are unknown.'} />
       <//>
     </div>
-    <${WaitingJobs} name=${name} topic=${spec.topic} />
-    <${Card} title="Partitions"><${Table} columns=${partitionColumns} rows=${partitions} /><//>
+    <${WaitingJobs} ...${{ queue, known }} />
+    <${Card} title="Partitions">
+      <${Table} columns=${partitionColumns} rows=${partitions} empty="The counts are unknown." />
+    <//>
     ${dead.length > 0 && html`
       <${Card} title="Failed records" aside=${html`<code>millrace queue retry|skip</code>`}>
         <${Table} columns=${deadColumns} rows=${dead} />
       <//>`}`;
 }
 
-export const QueuePage = ({ params, queues, backlog }) => html`
-  <${Feed} feed=${queues}>${all => {
+export const QueuePage = ({ params, cluster, queues, backlog }) => html`
+  ${!queues.data && html`<h1>Queue ${params.name}</h1>`}
+  <${Feed} feed=${queues} cluster=${cluster}>${all => {
     const queue = all.find(each => each.name === params.name);
     if (!queue) return html`<${Empty}>This queue does not exist.<//>`;
-    return html`<${Queue} queue=${queue} backlog=${backlog} />`;
+    return html`<${Queue} ...${{ queue, cluster, backlog }} stale=${queues.error} />`;
   }}<//>`;

@@ -81,7 +81,7 @@ export function ReplicaGrid({ topics, brokers }) {
       <div class="grids">
         ${topics.map(topic => html`<${TopicGrid} topic=${topic} brokers=${brokers} />`)}
       </div>
-      ${!topics.length && html`
+      ${!topics.length && brokers.some(broker => broker.status) && html`
         <${Empty}>No topics yet. Create one with <code>millrace topic create orders</code><//>`}
     <//>`;
 }

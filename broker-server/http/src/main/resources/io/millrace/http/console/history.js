@@ -49,9 +49,9 @@ export function useThroughput(cluster) {
   });
 }
 
-/** Only leaders report lag, so the totals are too low while one of them is missing. */
+/** Only leaders report groups and their lag, so a listing has gaps while one of them is missing. */
 export function isLagComplete(cluster, listing) {
-  return cluster.topics.every(topic => topic.partitions.every(partition => partition.leader))
+  return !cluster.outage
     && listing.brokerErrors.length <= cluster.brokers.filter(broker => !broker.status).length;
 }
 

@@ -3,11 +3,11 @@ import { Chart } from './chart.js';
 import { Groups, Queues } from './consumers.js';
 import { bytes, count, duration } from './format.js';
 import { ReplicaGrid } from './grid.js';
-import { Badge, Card, Events, Facts, link, Warnings } from './widgets.js';
+import { Badge, Card, Events, Facts, link, Outage, Warnings } from './widgets.js';
 
 function Broker({ broker, cluster }) {
   const { id, address, kafkaAddress, version, rack, problem, status } = broker;
-  const partitions = cluster.topics.flatMap(topic => topic.partitions);
+  const partitions = [cluster.metadata, ...cluster.topics.flatMap(topic => topic.partitions)];
   const facts = status && {
     'Leads': count(partitions.filter(each => each.leader === id).length),
     'Replicas': count(partitions.filter(each => each.replicas.some(r => r.broker === id)).length),
@@ -23,20 +23,14 @@ function Broker({ broker, cluster }) {
   return html`
     <${Card} title=${html`Broker ${id} <small>${address}</small>`} aside=${badges}>
       <small>version ${version}${rack && ` · rack ${rack}`}</small>
-      ${kafkaAddress && html`<small> · Kafka clients ${kafkaAddress}</small>`}
+      ${kafkaAddress && html`<small>Kafka clients ${kafkaAddress}</small>`}
       ${status && html`<${Facts} facts=${facts} />`}
       ${problem && html`<p class="notice ${level}">${problem}</p>`}
     <//>`;
 }
 
 export const OverviewPage = ({ cluster, groups, queues, deadLetters, throughput, backlog }) => html`
-  ${cluster.outage && html`
-    <p class="notice bad">
-      ${cluster.outage}
-      ${!cluster.metadata.leader && html`
-        ${' '}The <a href=${link('partition')}>metadata group</a> has no leader.
-        ${' '}${cluster.metadata.whyNoLeader}`}
-    </p>`}
+  <${Outage} cluster=${cluster} />
   <${Warnings} messages=${cluster.warnings} />
   <div class="columns">
     ${cluster.brokers.map(broker => html`<${Broker} broker=${broker} cluster=${cluster} />`)}
@@ -47,7 +41,8 @@ export const OverviewPage = ({ cluster, groups, queues, deadLetters, throughput,
   </div>
   <${ReplicaGrid} topics=${cluster.topics} brokers=${cluster.brokers} />
   <${Groups} ...${{ cluster, groups, deadLetters }} />
-  ${queues.data?.length > 0 && html`<${Queues} ...${{ cluster, queues, deadLetters }} />`}
+  ${(queues.error || queues.data?.length > 0) && html`
+    <${Queues} ...${{ cluster, queues, deadLetters }} />`}
   <${Events} limit=${6} />`;
 
 export const EventsPage = () => html`<${Events} limit=${100} />`;

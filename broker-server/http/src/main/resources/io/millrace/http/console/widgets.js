@@ -41,13 +41,28 @@ export const Facts = ({ facts }) => html`
 export const Legend = ({ items }) => Object.entries(items).map(([style, label]) =>
   html`<span class="legend"><i class=${style} />${label}</span>`);
 
-/** Renders a feed's data with the child function. Data that failed to refresh is marked. */
-export function Feed({ feed: { data, error, status, time: millis }, children: draw }) {
+/** Says what the cluster cannot do for lack of leaders, if anything, and what would help. */
+export const Outage = ({ cluster: { outage, metadata }, error, children }) => outage && html`
+  <p class="notice bad" title=${error}>
+    ${outage}
+    ${!metadata.leader && html`
+      ${' '}The <a href=${link('partition')}>metadata group</a> has no leader.
+      ${' '}${metadata.whyNoLeader}`}
+    ${children}
+  </p>`;
+
+/**
+ * Renders a feed's data with the child function. Data that failed to refresh is marked. With a
+ * `cluster`, its outage explains why the data is unavailable, and the error becomes a tooltip.
+ */
+export function Feed({ feed: { data, error, status, time: millis }, cluster, children: draw }) {
   if (status === 403) return html`<${Empty}>${error}<//>`;
   if (!data && !error) return html`<${Empty}>Loading…<//>`;
+  const age = data && ` Showing the state at ${time(millis)}.`;
   return html`
-    ${error && html`
-      <p class="notice bad">${error}${data && `. Showing the state at ${time(millis)}.`}</p>`}
+    ${status === 503 && cluster?.outage
+      ? html`<${Outage} ...${{ cluster, error }}>${age}<//>`
+      : error && html`<p class="notice bad">${error}${age && `.${age}`}</p>`}
     ${data && html`<div class="stack ${error ? 'stale' : ''}">${draw(data)}</div>`}`;
 }
 
