@@ -17,7 +17,7 @@ public final class LagTrends {
   /** A rate needs more than the five seconds between two commits of a Kafka consumer. */
   public static final Duration MEASURING_TIME = Duration.ofSeconds(6);
 
-  /** The text until two samples are {@link #MEASURING_TIME} apart. */
+  /** The text until two samples that know what was written are {@link #MEASURING_TIME} apart. */
   public static final String MEASURING = "measuring the rates";
 
   /** Less lag than this is normal, because consumers commit only every few seconds. */
@@ -63,10 +63,10 @@ public final class LagTrends {
       return "the group has no members";
     } else if (lag.millis < NORMAL_LAG_MILLIS) {
       return "only " + Formats.millis(lag.millis) + " behind";
-    } else if (seconds < MEASURING_TIME.toSeconds()) {
+    } else if (seconds < MEASURING_TIME.toSeconds()
+        || lag.written == null
+        || earlier.lag.written == null) {
       return MEASURING;
-    } else if (lag.written == null || earlier.lag.written == null) {
-      return direction(lag, growth);
     }
     long written = lag.written - earlier.lag.written;
     long finished = written - (lag.records - earlier.lag.records);

@@ -27,7 +27,7 @@ class LagTrendsTest {
         "1200 | 200  | its consumer has stopped polling",
         "1000 | 0    | its consumer has stopped polling",
         "5000 | 0    | moved back",
-        "1900 |      | the lag grows by 90/s",
+        "1900 |      | measuring the rates",
         "0    | 1000 | up to date"
       })
   void comparesTwoSamples(long lag, Long written, String text) {
@@ -39,11 +39,11 @@ class LagTrendsTest {
   @Test
   void forgetsOldSamples() {
     for (int second = 0; second < 100; second++) {
-      explain(1000 + Math.min(second, 60), null);
+      explain(1000 + Math.min(second, 60), 1000L * second);
       nowMillis += 1000;
     }
-    assertThat(explain(1060, null)).isEqualTo("the lag stays");
+    assertThat(explain(1060, 100_000L)).endsWith("the lag stays");
     nowMillis += 60_000;
-    assertThat(explain(1060, null)).isEqualTo(LagTrends.MEASURING);
+    assertThat(explain(1060, 100_000L)).isEqualTo(LagTrends.MEASURING);
   }
 }

@@ -1,11 +1,15 @@
 package io.millrace.http.console;
 
+import static java.util.Objects.requireNonNull;
+import static java.util.Objects.requireNonNullElse;
+
 import io.millrace.client.MillraceClient;
 import io.millrace.client.admin.GroupAdmin;
 import io.millrace.client.admin.ProcessedRange;
 import io.millrace.client.admin.QueueAdmin;
 import io.millrace.client.admin.QueueSpec;
 import io.millrace.client.internal.admin.Conversions;
+import io.millrace.client.internal.admin.GroupDetails;
 import io.millrace.common.TopicPartition;
 import io.millrace.inspect.ClusterOperations;
 import io.millrace.inspect.DeadLetterTopics;
@@ -15,6 +19,7 @@ import io.millrace.inspect.QueueView;
 import io.millrace.protocol.message.OffsetFetchResult;
 import java.time.Duration;
 import java.util.ArrayList;
+import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
@@ -24,6 +29,9 @@ import java.util.concurrent.CompletableFuture;
 final class ConsumerApi {
 
   private static final int MAX_DEAD_RECORDS = 100;
+
+  /** Measuring a group costs a request to each broker, so one listing measures only this many. */
+  private static final int MAX_MEASURED_GROUPS = 25;
 
   /** The first unprocessed offset of a group, and the processed ranges above it. */
   record Position(String name, long offset, List<ProcessedRange> processed, long lag) {}
@@ -46,19 +54,44 @@ final class ConsumerApi {
         all.groups().stream()
             .filter(group -> !group.name().equals(DeadLetterTopics.PROGRESS_GROUP))
             .toList();
-    return new Groups(groups, groups.stream().map(this::trend).toList(), all.brokerErrors());
+    List<String> texts = new ArrayList<>(groups.stream().map(this::trendWithoutRates).toList());
+    // A listing does not say how much was written, so the rates come from the group's own page.
+    Map<Integer, CompletableFuture<String>> measured = new HashMap<>();
+    for (int i = 0; i < groups.size(); i++) {
+      if (texts.get(i).equals(LagTrends.MEASURING)) {
+        texts.set(i, "see the group's page");
+        if (measured.size() < MAX_MEASURED_GROUPS) {
+          measured.put(i, trend(groups.get(i).name()));
+        }
+      }
+    }
+    for (var call : measured.entrySet()) {
+      texts.set(call.getKey(), Calls.await(call.getValue()));
+    }
+    return new Groups(groups, texts, all.brokerErrors());
   }
 
-  private String trend(GroupAdmin.Group group) {
-    boolean mayHaveMembers = group.members() > 0 || group.state() == GroupAdmin.State.UNKNOWN;
+  private CompletableFuture<String> trend(String group) {
+    return operations
+        .describeGroup(group)
+        .thenApply(details -> requireNonNullElse(view(details).trend(), "unknown"))
+        .exceptionally(failure -> "unknown: " + requireNonNull(failure.getCause()).getMessage());
+  }
+
+  private String trendWithoutRates(GroupAdmin.Group group) {
     var lag =
-        new LagTrends.Lag(group.lagRecords(), group.lagTime().toMillis(), mayHaveMembers, null);
+        new LagTrends.Lag(
+            group.lagRecords(), group.lagTime().toMillis(), group.members() > 0, null);
     return trends.explain("list " + group.name() + " " + group.partitions(), lag);
   }
 
   GroupView group(String name) throws InterruptedException {
+    return view(Calls.await(operations.describeGroup(name)));
+  }
+
+  private GroupView view(GroupDetails details) {
     // The page links to stuck records instead of reading their keys on every poll.
-    return GroupView.of(client, Calls.await(operations.describeGroup(name)), Duration.ZERO, trends);
+    return GroupView.of(client, details, Duration.ZERO, trends);
   }
 
   List<QueueView> queues() throws InterruptedException {
