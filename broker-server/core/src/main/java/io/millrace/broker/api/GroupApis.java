@@ -160,7 +160,7 @@ public record GroupApis(
       group.setIdleMillis(offsets.getIdleMillis());
     }
     if (offsets.getCommitted() || offsets.getStartsAtBeginning()) {
-      group.setPartitions(group.getPartitions() + (offsets.getCommitted() ? 1 : 0));
+      group.setPartitions(group.getPartitions() + 1);
       group.setLagRecords(group.getLagRecords() + offsets.getLagRecords());
       group.setLagMillis(Math.max(group.getLagMillis(), offsets.getLagMillis()));
       long left = offsets.getRetentionLeftMillis();

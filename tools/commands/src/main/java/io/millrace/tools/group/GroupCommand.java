@@ -4,6 +4,7 @@ import static java.util.Objects.requireNonNull;
 
 import io.millrace.client.admin.GroupAdmin;
 import io.millrace.common.TopicPartition;
+import io.millrace.inspect.ClusterHealth;
 import io.millrace.inspect.DeadLetterTopics;
 import io.millrace.inspect.Formats;
 import io.millrace.inspect.GroupView;
@@ -21,7 +22,9 @@ import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.TreeMap;
+import java.util.function.LongFunction;
 import java.util.function.Predicate;
+import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Option;
@@ -57,8 +60,17 @@ public final class GroupCommand {
 
     @Override
     protected void run() throws InterruptedException {
-
+      // Only leaders report groups. A broker that leads nothing responds with an empty list.
+      var probe =
+          admin()
+              .describeCluster()
+              .thenCompose(all -> ClusterHealth.probe(admin(), ClusterHealth.brokersOf(all), null));
       GroupAdmin.Listing listing = await(admin().groups().list());
+      ClusterHealth health = await(probe);
+      List<String> errors = health.outage().map(List::of).orElse(listing.brokerErrors());
+      long down = health.brokers().stream().filter(b -> health.status(b.id()).isEmpty()).count();
+      boolean complete = health.outage().isEmpty() && errors.size() <= down;
+      LongFunction<@Nullable Long> total = number -> complete || number > 0 ? number : null;
       var rows =
           Rows.of(
               "group",
@@ -73,18 +85,21 @@ public final class GroupCommand {
         if (group.name().equals(DeadLetterTopics.PROGRESS_GROUP)) {
           continue; // An internal group, covered by 'dlq list'.
         }
+        boolean hasState = complete || group.state() != GroupAdmin.State.UNKNOWN;
         rows.add(
             group.name(),
-            phase(group.state()),
-            group.members(),
-            group.partitions(),
-            group.lagRecords(),
-            group.lagTime().toMillis(),
+            hasState ? phase(group.state()) : "unknown",
+            hasState ? group.members() : null,
+            total.apply(group.partitions()),
+            total.apply(group.lagRecords()),
+            total.apply(group.lagTime().toMillis()),
             group.retentionLeft().map(Duration::toMillis).orElse(null),
-            group.idleTime().toMillis());
+            total.apply(group.idleTime().toMillis()));
       }
-      output().rows(rows);
-      failIfIncomplete(listing.brokerErrors());
+      if (complete || !rows.lines().isEmpty()) {
+        output().rows(rows);
+      }
+      failIfIncomplete(errors);
     }
   }
 
@@ -197,7 +212,7 @@ public final class GroupCommand {
       var plan = new Plan();
       for (String name : names) {
         planMembers(plan, name, requireNonNull(groups.get(name)).members());
-        plan.add(name, "partitions with an offset", groups.get(name).partitions(), null);
+        plan.add(name, "partitions", groups.get(name).partitions(), null);
       }
       if (!dryRun.stops(context, plan)) {
         Deletion.deleteAll(

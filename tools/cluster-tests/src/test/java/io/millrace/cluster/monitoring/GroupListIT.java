@@ -1,0 +1,128 @@
+package io.millrace.cluster.monitoring;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.awaitility.Awaitility.await;
+
+import com.fasterxml.jackson.databind.JsonNode;
+import com.fasterxml.jackson.databind.ObjectMapper;
+import io.millrace.client.admin.TopicChange;
+import io.millrace.client.admin.TopicSpec;
+import io.millrace.client.consumer.ConsumerConfig;
+import io.millrace.client.producer.ProducerRecord;
+import io.millrace.cluster.replication.SteadyLoad;
+import io.millrace.common.TopicPartition;
+import io.millrace.embedded.ClusterFixture;
+import io.millrace.tools.TestTerminal;
+import io.millrace.tools.cli.ExitCodes;
+import java.io.IOException;
+import java.net.URI;
+import java.nio.file.Path;
+import java.util.Map;
+import java.util.concurrent.Semaphore;
+import org.junit.jupiter.api.Tag;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.io.TempDir;
+
+/** The lists of groups, in the console and on the command line. */
+@Tag("faults")
+class GroupListIT {
+
+  @TempDir private Path home;
+
+  @Test
+  void consoleTellsAStuckGroupFromASlowOne() throws Exception {
+    var slow = new Semaphore(0);
+    var hung = new Semaphore(0);
+    try (var cluster = ClusterFixture.builder().brokers(1).http().topic("orders", 1).start();
+        var client = cluster.connect();
+        var load = new SteadyLoad(client, "orders")) {
+      Map.of("hung", hung, "slow", slow)
+          .forEach(
+              (group, permits) ->
+                  client.subscribe(
+                      ConsumerConfig.builder(group, "orders").workers(1).build(),
+                      record -> permits.acquire()));
+      try {
+        await()
+            .untilAsserted(
+                () -> {
+                  slow.release();
+                  JsonNode trends = api(cluster, "groups").get("trends");
+                  assertThat(trends.path(0).asText()).startsWith("stuck: producers write");
+                  assertThat(trends.path(1).asText()).contains("finishes", "the lag grows by");
+                });
+        assertThat(api(cluster, "group?name=hung").get("trend").asText()).startsWith("stuck");
+        load.stop(cluster);
+      } finally {
+        slow.release(1_000_000);
+        hung.release(1_000_000);
+      }
+    }
+  }
+
+  @Test
+  void countsANewPartitionBeforeTheGroupHasCommittedThere() throws Exception {
+    try (var cluster = ClusterFixture.builder().brokers(1).topic("orders", 3).start()) {
+      var client = cluster.client();
+      for (int partition = 0; partition < 3; partition++) {
+        client.producer().send(ProducerRecord.of("orders", partition, null, new byte[1])).join();
+      }
+      var consumer =
+          client.subscribe(ConsumerConfig.builder("billing", "orders").build(), record -> {});
+      try (consumer) {
+        await()
+            .untilAsserted(() -> assertThat(list(cluster).out()).contains("stable\t1\t3\t0\t"));
+      }
+      client.admin().alterTopic("orders", TopicChange.builder().partitions(4).build()).join();
+      client.producer().send(ProducerRecord.of("orders", 3, null, new byte[1])).join();
+      assertThat(list(cluster).out()).startsWith("billing\tempty\t0\t4\t1\t");
+    }
+  }
+
+  @Test
+  void commandFailsWhenAllBrokersRespondButNoneLeads() throws Exception {
+    try (var cluster = ClusterFixture.builder().brokers(3).start()) {
+      var admin = cluster.client().admin();
+      admin.createTopic(TopicSpec.of("orders", 1, 3)).join();
+      admin.groups().reset("billing", Map.of(new TopicPartition("orders", 0), 0L), false).join();
+      await().untilAsserted(() -> assertThat(list(cluster).exitCode()).isEqualTo(ExitCodes.OK));
+      cluster.ids().forEach(cluster::isolate);
+      await()
+          .untilAsserted(
+              () -> {
+                var listed = list(cluster);
+                assertThat(listed.err()).contains("incomplete", "cannot be read", "cannot change");
+                assertThat(listed.exitCode()).isEqualTo(ExitCodes.FAILED);
+                assertThat(listed.out()).isEmpty();
+              });
+    }
+  }
+
+  @Test
+  void commandDoesNotCallAnUnknownLagZero() throws Exception {
+    try (var cluster = ClusterFixture.builder().brokers(3).start()) {
+      var client = cluster.client();
+      client.admin().createTopic(TopicSpec.of("orders", 1, 1)).join();
+      client.producer().send(ProducerRecord.of("orders", new byte[1])).join();
+      var start = Map.of(new TopicPartition("orders", 0), 0L);
+      client.admin().groups().reset("billing", start, false).join();
+      cluster.kill(cluster.leaderOf("orders", 0));
+      await()
+          .untilAsserted(
+              () -> assertThat(list(cluster).out()).startsWith("billing\tempty\t0\t-\t-\t-\t"));
+    }
+  }
+
+  private TestTerminal.Finished list(ClusterFixture cluster) {
+    return new TestTerminal(home)
+        .run("group", "list", "--output=plain", "--bootstrap=" + cluster.bootstrapServers());
+  }
+
+  private static JsonNode api(ClusterFixture cluster, String path) throws IOException {
+    try (var body = URI.create(cluster.httpUrl(1) + "/api/" + path).toURL().openStream()) {
+      return new ObjectMapper().readTree(body);
+    } catch (IOException unavailable) {
+      throw new AssertionError(unavailable); // Makes untilAsserted try again.
+    }
+  }
+}
