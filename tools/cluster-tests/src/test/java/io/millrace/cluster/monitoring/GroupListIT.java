@@ -70,8 +70,7 @@ class GroupListIT {
       var consumer =
           client.subscribe(ConsumerConfig.builder("billing", "orders").build(), record -> {});
       try (consumer) {
-        await()
-            .untilAsserted(() -> assertThat(list(cluster).out()).contains("stable\t1\t3\t0\t"));
+        await().untilAsserted(() -> assertThat(list(cluster).out()).contains("stable\t1\t3\t0\t"));
       }
       client.admin().alterTopic("orders", TopicChange.builder().partitions(4).build()).join();
       client.producer().send(ProducerRecord.of("orders", 3, null, new byte[1])).join();
