@@ -80,7 +80,7 @@ class GroupListIT {
 
   @Test
   void commandFailsWhenAllBrokersRespondButNoneLeads() throws Exception {
-    try (var cluster = ClusterFixture.builder().brokers(3).start()) {
+    try (var cluster = ClusterFixture.builder().brokers(3).stableLeaders(false).start()) {
       var admin = cluster.client().admin();
       admin.createTopic(TopicSpec.of("orders", 1, 3)).join();
       admin.groups().reset("billing", Map.of(new TopicPartition("orders", 0), 0L), false).join();
