@@ -24,7 +24,8 @@ class ConventionsTest {
   private static final String DESTRUCTIVE =
       """
       topic alter, topic delete, topic delete-records, topic expire-producers, group reset,
-      group delete, queue alter, queue skip, queue purge, queue delete, dlq redrive, dlq purge,
+      group delete, queue alter, queue retry, queue skip, queue cancel, queue purge, queue delete,
+      dlq redrive, dlq purge,
       transaction abort, user delete, acl revoke, partition reassign, partition recover,
       partition salvage, replica rebuild, cluster wipe, backup, restore""";
 
@@ -33,7 +34,7 @@ class ConventionsTest {
       """
       topic create, topic list, topic describe, topic sizes, topic route, produce, consume, where,
       group list, group describe, group why, queue create, queue list, queue describe, queue peek,
-      queue retry, dlq list, dlq show, transaction list, user create, user set-password, user list,
+      dlq list, dlq show, transaction list, user create, user set-password, user list,
       acl grant, acl list, partition verify, log dump, broker format, broker start,
       client list, broker demote, broker log-level,
       broker reset-admin, broker decommission, cluster up, cluster down, cluster status,

@@ -74,7 +74,7 @@ public interface GroupAdmin {
   /**
    * A summary of one group.
    *
-   * @param partitions the number of partitions with a committed offset
+   * @param partitions the number of partitions that the group has committed in or has yet to start
    * @param lagRecords the number of unprocessed records in those partitions
    * @param lagTime the age of the oldest unprocessed record
    * @param retentionLeft the time until retention may delete an unprocessed record, if ever

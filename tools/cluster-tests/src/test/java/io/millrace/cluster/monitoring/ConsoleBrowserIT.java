@@ -295,7 +295,7 @@ class ConsoleBrowserIT {
           };
       try (var load = new SteadyLoad(client, "orders")) {
         browser.open(cluster.httpUrl(1));
-        browser.awaitText("tr:has(a[href*=billing])", "1the group has no members");
+        browser.awaitText("tr:has(a[href*=billing])", "the group has no members.*1$");
         client.subscribe(
             ConsumerConfig.builder("billing", "orders").workers(1).build(),
             record -> permits.acquire());
@@ -377,7 +377,7 @@ class ConsoleBrowserIT {
               + "/console/icon.svg");
       browser.open(url);
       browser.awaitText("[role=status]", "HealthyDead letters unknown");
-      browser.awaitText("tr:has(a[href*=jobs-orders])", "–up to date");
+      browser.awaitText("tr:has(a[href*=jobs-orders])", "up to date.*–$");
       browser.awaitText("tr:has(a[href*=jobs-payroll])", "need a permission on the topic payroll");
       browser.screenshot("restricted");
 

@@ -5,6 +5,7 @@ import static org.awaitility.Awaitility.await;
 
 import com.fasterxml.jackson.databind.JsonNode;
 import com.fasterxml.jackson.databind.ObjectMapper;
+import io.millrace.client.admin.QueueSpec;
 import io.millrace.client.admin.TopicChange;
 import io.millrace.client.admin.TopicSpec;
 import io.millrace.client.consumer.ConsumerConfig;
@@ -102,6 +103,7 @@ class GroupListIT {
     try (var cluster = ClusterFixture.builder().brokers(3).start()) {
       var client = cluster.client();
       client.admin().createTopic(TopicSpec.of("orders", 1, 1)).join();
+      client.admin().queues().create(QueueSpec.of("mailer", "orders")).join();
       client.producer().send(ProducerRecord.of("orders", new byte[1])).join();
       var start = Map.of(new TopicPartition("orders", 0), 0L);
       client.admin().groups().reset("billing", start, false).join();
@@ -109,6 +111,10 @@ class GroupListIT {
       await()
           .untilAsserted(
               () -> assertThat(list(cluster).out()).startsWith("billing\tempty\t0\t-\t-\t-\t"));
+      String[] queues = {
+        "queue", "list", "--output=plain", "--request-timeout=2s", "-b", cluster.bootstrapServers()
+      };
+      await().until(() -> new TestTerminal(home).run(queues).out().contains("orders\t-\t-\t"));
     }
   }
 

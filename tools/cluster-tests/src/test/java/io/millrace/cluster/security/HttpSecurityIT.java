@@ -119,6 +119,8 @@ class HttpSecurityIT {
         expect(200, path + "?key=k&", "owner");
         expect(403, path + "?key=k&", "stranger");
       }
+      case "/api/redrive-plan" ->
+          assertDenied(path + "?topic=payroll.workers.dlq&count=1&", "monitor", "owner");
       case "/api/reset-plan" ->
           assertDenied(path + "?group=payroll&to=latest&", "stranger", "owner");
       case "/api/records", "/api/search" -> assertDenied(path, "monitor", "owner");

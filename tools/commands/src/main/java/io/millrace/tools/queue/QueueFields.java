@@ -56,6 +56,15 @@ final class QueueFields {
   static Map<String, Object> summary(QueueAdmin.Description queue) {
     Map<String, Object> fields = names(queue.spec());
     addCounts(fields, queue.counts());
+    return withoutFalseZeros(fields, queue);
+  }
+
+  /** A total of zero is unknown if a partition did not respond. */
+  private static Map<String, Object> withoutFalseZeros(
+      Map<String, Object> fields, QueueAdmin.Description queue) {
+    if (!queue.errors().isEmpty()) {
+      fields.replaceAll((name, value) -> value instanceof Long n && n == 0 ? null : value);
+    }
     return fields;
   }
 
@@ -72,7 +81,7 @@ final class QueueFields {
 
   static Map<String, Object> details(QueueAdmin.Description queue) {
     Map<String, Object> fields = summary(queue);
-    fields.putAll(Output.fieldsOf(queue.counts()));
+    fields.putAll(withoutFalseZeros(Output.fieldsOf(queue.counts()), queue));
     fields.putAll(settings(queue.spec()));
     fields.put(
         "partitions", Rows.from(queue.partitions().stream().map(QueueFields::partition).toList()));
