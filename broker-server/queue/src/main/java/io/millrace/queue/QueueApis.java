@@ -238,6 +238,7 @@ public record QueueApis(
           var poll =
               new Poll(header, false, service.metadata, dispatchers, new CompletableFuture<>());
           poll.response
+              .thenApply(received -> countRead(request.connection(), queue, received))
               .thenAccept(received -> respond(responder, received))
               .exceptionally(
                   failure -> {
@@ -246,6 +247,18 @@ public record QueueApis(
                   });
           poll.start(thread, request.connection(), header.getMaxWaitMillis());
         });
+  }
+
+  private static Received countRead(Connection connection, QueueInfo queue, Received received) {
+    if (!received.batches().isEmpty()) {
+      long bytes = received.batches().stream().mapToLong(ByteBuffer::remaining).sum();
+      long records =
+          received.header().getAcquiredList().stream()
+              .mapToLong(each -> each.getRange().getEnd() - each.getRange().getFirst())
+              .sum();
+      connection.activity().read(queue.getTopic(), bytes, records);
+    }
+    return received;
   }
 
   private static void respond(Responder responder, Received received) {
@@ -307,6 +320,7 @@ public record QueueApis(
               first -> {
                 if (poll.equals(first)) {
                   poll.response
+                      .thenApply(received -> countRead(connection, source.queue, received))
                       .thenApply(received -> result.complete(new Delivery(source, received)))
                       .exceptionally(result::completeExceptionally);
                 } else {

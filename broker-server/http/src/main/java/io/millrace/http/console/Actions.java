@@ -7,6 +7,7 @@ import io.millrace.client.internal.util.Deadline;
 import io.millrace.client.producer.ProducerConfig;
 import io.millrace.client.producer.ProducerRecord;
 import io.millrace.client.serialization.Serdes;
+import io.millrace.common.ErrorCode;
 import io.millrace.common.Header;
 import io.millrace.common.MillraceException;
 import io.millrace.http.server.HttpException;
@@ -206,7 +207,9 @@ final class Actions {
       Calls.await(reset.apply(client.admin(), false));
     } catch (MillraceException e) {
       // The console does not offer what the broker advises.
-      throw new MillraceException(e.code(), e.text().replace(", or force the operation", ""), e);
+      throw e.code() == ErrorCode.GROUP_ACTIVE
+          ? new MillraceException(e.code(), e.text().replace(", or force the operation", ""), e)
+          : e;
     }
     String event = "reset group %s in %s. To go back: ".formatted(reset.group(), reset.topic());
     events.accept(

@@ -12,6 +12,7 @@ import io.millrace.http.server.HttpLogin;
 import io.millrace.http.server.Request;
 import io.millrace.http.server.Response;
 import io.millrace.http.server.Route;
+import io.millrace.inspect.ClientList;
 import io.millrace.inspect.ClusterHealth;
 import java.io.IOException;
 import java.nio.file.Files;
@@ -24,6 +25,8 @@ import org.jspecify.annotations.Nullable;
  * Thread-safe.
  */
 public final class WebConsole implements Route, AutoCloseable {
+
+  private static final int MAX_CLIENTS = 200;
 
   private final BrokerServices broker;
   private final HttpLogin login;
@@ -89,6 +92,7 @@ public final class WebConsole implements Route, AutoCloseable {
   private Object query(Sessions.Session session, Request request) throws InterruptedException {
     return switch (request.path()) {
       case "/api/cluster" -> session.cluster().describe();
+      case "/api/clients" -> clients(session, request);
       case "/api/groups" -> session.consumers().groups();
       case "/api/group" -> session.consumers().group(request.text("name"));
       case "/api/queues" -> session.consumers().queues();
@@ -109,6 +113,12 @@ public final class WebConsole implements Route, AutoCloseable {
               : session.cluster().history(ClusterHealth.METADATA, 0);
       default -> throw new HttpException(404, "Not found");
     };
+  }
+
+  private static ClientList clients(Sessions.Session session, Request request)
+      throws InterruptedException {
+    String topic = request.has("topic") ? request.text("topic") : "";
+    return ClientList.fetch(session.client().admin(), topic, Calls.TIMEOUT).first(MAX_CLIENTS);
   }
 
   private static int statusOf(ErrorCode code) {

@@ -76,7 +76,8 @@ class ClientListIT {
   }
 
   private static MillraceClient connect(String id) {
-    return MillraceClient.connect(ClientConfig.builder(cluster.bootstrapServers()).clientId(id).build());
+    return MillraceClient.connect(
+        ClientConfig.builder(cluster.bootstrapServers()).clientId(id).build());
   }
 
   private void write(MillraceClient client) {

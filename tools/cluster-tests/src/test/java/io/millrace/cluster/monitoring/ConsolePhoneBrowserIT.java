@@ -42,6 +42,7 @@ class ConsolePhoneBrowserIT {
           "group?name=reports", "no members",
           "queue?name=mailer", "Show whole record",
           "dead-letters", "Stack trace",
+          "clients", "millrace-console",
           "events", "leads");
 
   private final Browser browser = new Browser();

@@ -2,6 +2,8 @@ package io.millrace.cluster.monitoring;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import io.millrace.client.ClientConfig;
+import io.millrace.client.MillraceClient;
 import io.millrace.client.admin.QueueSpec;
 import io.millrace.client.admin.TopicSpec;
 import io.millrace.client.producer.ProducerRecord;
@@ -69,6 +71,29 @@ class ConsoleStatusBrowserIT {
       browser.awaitText("h1", "Group billing");
       assertThat(browser.texts("main").get(0)).doesNotContain("GROUP_DESCRIBE");
       browser.screenshot("group-no-majority");
+    }
+  }
+
+  @Test
+  void busiestClientComesFirstAndIsOnThePageOfItsTopic() throws Exception {
+    String id = "<b>importer</b>";
+    try (var cluster = ClusterFixture.builder().brokers(3).http().topic("orders", 3).start();
+        var client =
+            MillraceClient.connect(
+                ClientConfig.builder(cluster.bootstrapServers()).clientId(id).build());
+        var producer = client.producer()) {
+      Runnable write = () -> producer.send(ProducerRecord.of("orders", new byte[50_000]));
+      browser.open(cluster.httpUrl(1) + "#clients");
+      browser.awaitText("tbody tr:first-child", id + ".*orders.*127.0.0.1", write);
+      browser.awaitText("tbody", "millrace-console");
+      browser.screenshot("clients");
+
+      browser.click("orders");
+      browser.awaitText("main", "(?s)Settings.*" + id, write);
+
+      browser.click("Clients");
+      cluster.kill(3);
+      browser.awaitText(".notice", "the clients of broker 3 are unknown");
     }
   }
 

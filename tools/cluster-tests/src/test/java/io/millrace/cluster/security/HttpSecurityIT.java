@@ -127,6 +127,14 @@ class HttpSecurityIT {
       case "/api/group", "/api/positions" -> assertDenied(path, "stranger", "owner");
       case "/api/cluster", "/api/groups", "/api/queues", "/api/dead-letters" ->
           assertFiltered(path);
+      case "/api/clients" -> {
+        assertNeedsLogin(path);
+        assertThat(expect(200, "/api/clients?topic=&", "stranger"))
+            .contains("stranger")
+            .doesNotContain("admin", "payroll");
+        assertThat(expect(200, "/api/clients?topic=&", "monitor")).contains("stranger");
+        expect(403, "/api/clients?topic=payroll&", "stranger");
+      }
       case "/api/history" -> {
         assertNeedsLogin(path);
         assertThat(expect(200, path, "owner")).contains("has won");
