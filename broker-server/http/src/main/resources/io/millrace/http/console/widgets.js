@@ -84,7 +84,8 @@ export function Table({ columns, rows, empty, limit = 25 }) {
       <tbody>
         ${shown.map(row => html`
           <tr>
-            ${columns.map(({ cell, style }) => html`<td class=${style}>${cell(row)}</td>`)}
+            ${columns.map(({ label, cell, style }) =>
+              html`<td class=${style} data-label=${label}>${cell(row)}</td>`)}
           </tr>`)}
       </tbody>
     </table>
