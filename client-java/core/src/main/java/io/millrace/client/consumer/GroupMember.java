@@ -60,9 +60,12 @@ public interface GroupMember extends AutoCloseable {
   void resume(Collection<TopicPartition> partitions);
 
   /**
-   * Continues from {@code offset} and commits it, even if it is below the committed offset. With a
-   * transactional handler, the partition starts no further call, and moves once the calls that have
-   * begun are committed. This method does not wait for that; {@link #commit} does.
+   * Continues from {@code offset} and commits it, even if it is below the committed offset. All
+   * records below it then count as processed, also those that wait for a retry. An offset beyond
+   * the end is reported to the error listener, and the member continues from its last commit.
+   *
+   * <p>With a transactional handler, the partition starts no further call, and moves once the calls
+   * that have begun are committed. This method does not wait for that; {@link #commit} does.
    *
    * @throws IllegalStateException if the partition is not assigned to this member
    */

@@ -429,6 +429,21 @@ class TransactionalHandlerIT {
   }
 
   @Test
+  void seekBeyondTheEndIsReportedAndSkipsNothing() {
+    produce(List.of("a1"));
+    var error = new CompletableFuture<Exception>();
+    var member = subscribe(config().errorListener(error::complete), this::copy);
+    assertOutput(List.of("a1"));
+
+    member.seek(read(name).get(0).topicPartition(), 99_999);
+
+    await().until(error::isDone);
+    assertThat(error.join()).hasMessageContainingAll("seek in " + name, "is discarded");
+    produce(List.of("a2"));
+    assertOutput(List.of("a1", "a2"));
+  }
+
+  @Test
   void stopCommitsTheResultsBeforeTheBadRecord() {
     produce(ofOneKey(0, 30));
 

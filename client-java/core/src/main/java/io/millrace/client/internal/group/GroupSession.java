@@ -301,6 +301,10 @@ public final class GroupSession implements Session {
       return;
     }
     LOG.warn("Group {}: claiming {} again: {}", config.group(), partition, error.getMessage());
+    if (partition.rewind || partition.isSeeking()) {
+      String text = "the seek in " + partition + " is discarded: " + error.text();
+      reportError(new MillraceException(error.code(), text, error));
+    }
     closeAsLost(partition);
     if (error.code() == ErrorCode.CLAIM_FENCED || partition.hasUncommittedAcks()) {
       announceEnd(partition, listener -> listener.onLost(partition.name));
