@@ -151,6 +151,11 @@ public final class Redrive {
       @Nullable String defaultTarget,
       boolean waits,
       Duration timeout) {
+    if (letters.topic().equals(defaultTarget)) {
+      throw new IllegalArgumentException(
+          defaultTarget
+              + " is the dead-letter topic itself; name the topic that its records came from");
+    }
     this.defaultTarget = defaultTarget;
     this.client = client;
     this.letters = letters;

@@ -125,7 +125,7 @@ class DestructiveCommandsIT {
     "group delete --idle 0, billing|partitions|1|-",
     "queue purge mailer, queue|30|0",
     "queue skip mailer/0 --offset 0, delayed after 1 attempt|finished",
-    "queue cancel mailer/0 --offset 0, delayed after 1 attempt|finished",
+    "queue cancel mailer/0 --offset 0, delayed after 1 attempt|discarded without a dead letter",
     "queue retry mailer/0 --offset 0, 'delayed after 1 attempt|due, with its attempts reset'",
     "queue delete mailer --force, queue|30|-",
     "dlq purge orders.mailer.dlq, records|30|0",

@@ -117,8 +117,8 @@ class OperateCommandsIT {
       assertThat(leadersOf(client, "spread")).doesNotContain(2);
       run("cluster stop 2");
       run("cluster start 2");
-      run("topic create later --partitions 3");
       await().until(() -> run("cluster status").contains("Broker 2 is demoted"));
+      run("topic create later --partitions 3");
       await().until(() -> List.of(1, 3).containsAll(leadersOf(client, "later")));
       // The balancer would have begun after 10 s of uptime.
       await().during(Duration.ofSeconds(15)).until(() -> !leadersOf(client, "spread").contains(2));

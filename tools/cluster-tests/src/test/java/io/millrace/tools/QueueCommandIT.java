@@ -184,7 +184,7 @@ class QueueCommandIT {
 
   private static void assertCancels(int offset, String state) {
     String command = "cancel chores/0 --output plain --offset " + offset;
-    assertThat(run("queue " + command + " --dry-run")).contains("\t" + state + "\tfinished");
+    assertThat(run("queue " + command + " --dry-run")).contains("\t" + state + "\tdiscarded");
     assertThat(run("queue " + command)).isEqualTo("cancelledOffset\t" + offset + "\n");
     assertBothRunsFail(command, "is finished");
   }

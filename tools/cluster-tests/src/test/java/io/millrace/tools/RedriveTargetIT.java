@@ -51,6 +51,7 @@ class RedriveTargetIT {
     var refused = redrive("");
     assertThat(refused.exitCode()).isOne();
     assertThat(refused.err()).contains("no failure headers", "--to");
+    assertThat(redrive(" --to shop.refunds.dlq").err()).contains("dead-letter topic itself");
     assertThat(redrive(" --to missing --dry-run").err()).contains("UNKNOWN_TOPIC");
     assertThat(redrive(" --to shop.refunds --dry-run").out()).contains("to shop.refunds\t7");
 

@@ -103,7 +103,8 @@ export function RedriveLetters({ topic, open, topics }) {
           <select name="to" value=${to}
             onChange=${event => setFields({ opened, to: event.target.value })}>
             <option value="">None: leave them open</option>
-            ${topics.map(({ name }) => html`<option value=${name}>${name}</option>`)}
+            ${topics.filter(({ name }) => name !== topic)
+              .map(({ name }) => html`<option value=${name}>${name}</option>`)}
           </select>
         </label>`}
       ${opened > 0 && html`<${Feed} feed=${preview}>${describe}<//>`}

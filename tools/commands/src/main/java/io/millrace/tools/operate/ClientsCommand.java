@@ -22,13 +22,14 @@ public final class ClientsCommand extends BaseCommand {
       aliases = "ls",
       description = {
         "List the native and Kafka clients, the busiest first.",
-        "Bytes, records and requests are per second, over the last five to ten seconds."
+        "Bytes, records and requests are per second, over the last five to ten seconds.",
+        "The port is that of the client's busiest connection."
       })
   static final class ListClients extends ClientCommand {
     @Option(
         names = "--topic",
         paramLabel = "TOPIC",
-        description = "Only the clients that are using this topic, and only its records.")
+        description = "Only this topic's clients, bytes and records. Requests count all topics.")
     private @Nullable String topic;
 
     @Option(

@@ -10,6 +10,7 @@ import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
+import java.util.Objects;
 import java.util.TreeMap;
 import java.util.concurrent.CompletableFuture;
 import org.jspecify.annotations.Nullable;
@@ -37,7 +38,7 @@ public final class LogLevelCommand extends ClientCommand {
       names = "--logger",
       paramLabel = "NAME",
       description = "A class or package, also as the log abbreviates it. Default: all")
-  private String logger = "";
+  private @Nullable String logger;
 
   @Option(
       names = "--for",
@@ -81,9 +82,13 @@ public final class LogLevelCommand extends ClientCommand {
   }
 
   private LogLevelRequest request() {
-    var request = LogLevelRequest.newBuilder().setLogger(logger).setReset(reset);
+    if (logger != null && logger.isEmpty()) {
+      throw new UsageException("--logger is empty; omit it to change all loggers");
+    }
+    var request =
+        LogLevelRequest.newBuilder().setLogger(Objects.toString(logger, "")).setReset(reset);
     if (level == null) {
-      if (duration != null || (!logger.isEmpty() && !reset)) {
+      if (duration != null || (logger != null && !reset)) {
         throw new UsageException("--for and --logger need a LEVEL, such as DEBUG");
       }
       return request.build();

@@ -56,10 +56,13 @@ final class LogLevels {
     } else if (!request.getLevel().isEmpty()) {
       Level level = Level.toLevel(request.getLevel(), null);
       long millis = request.getDurationMillis();
-      if (level == null || millis < 1 || millis > MAX_MILLIS) {
+      if (level == null) {
         throw new RejectedException(
-            "Cannot log at %s for %s. Choose ERROR, WARN, INFO, DEBUG or TRACE, for 1 ms to 24 h",
-            request.getLevel(), Formats.millis(millis));
+            "%s is no level. Choose ERROR, WARN, INFO, DEBUG or TRACE", request.getLevel());
+      }
+      if (millis < 1 || millis > MAX_MILLIS) {
+        throw new RejectedException(
+            "A level cannot last for %s. Choose 1 ms to 24 h", Formats.millis(millis));
       }
       find(request.getLogger()).forEach(logger -> change(logger, level, millis));
     }
@@ -81,6 +84,9 @@ final class LogLevels {
           "No logger matches '%s'. Name a class as the log shows it, or a package such as"
               + " io.millrace.broker.cluster",
           name);
+    }
+    if (found.contains(context.getLogger(EventLog.AUDIT_LOGGER))) {
+      throw new RejectedException("The level of the audit log cannot be changed");
     }
     return found;
   }

@@ -164,7 +164,7 @@ public final class QueueCommand {
   static final class Cancel extends RecordCommand {
     @Override
     protected void run() throws InterruptedException {
-      run(Action.CANCEL, "finished", "cancelledOffset");
+      run(Action.CANCEL, "discarded without a dead letter", "cancelledOffset");
     }
   }
 

@@ -93,6 +93,7 @@ class LogLevelsTest {
     assertThatThrownBy(() -> set(".", "DEBUG", 1)).hasMessageContaining("No logger matches");
     assertThatThrownBy(() -> set("", "LOUD", 1)).hasMessageContaining("LOUD");
     assertThatThrownBy(() -> set("", "DEBUG", 86_400_001)).hasMessageContaining("24 h");
+    assertThatThrownBy(() -> set("audit", "ERROR", 1)).hasMessageContaining("audit log");
     assertThat(events).isEmpty();
   }
 }

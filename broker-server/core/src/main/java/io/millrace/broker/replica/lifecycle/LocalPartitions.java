@@ -266,7 +266,12 @@ public final class LocalPartitions implements LocalReplicas, PartitionLookup {
         config,
         new RaftMember(brokerId, id.generation()),
         voters.stream().map(voter -> new RaftMember(voter, 0)).toList(),
-        voters.isEmpty() ? 0 : voters.get(0));
+        voters.stream().filter(voter -> !isDemoted(voter)).findFirst().orElse(0));
+  }
+
+  private boolean isDemoted(int broker) {
+    var known = metadata.state().broker(broker);
+    return known != null && known.demoted();
   }
 
   static LogConfig logConfig(TopicSettings settings) {
