@@ -87,7 +87,7 @@ public record StatusReport(
     BrokerEntry self = metadataGroup.state().broker(localBrokerId);
     if (self != null && self.demoted()) {
       notices.add(
-          "Broker %d is demoted, and hands over its leaderships. To end that: broker demote %<d --cancel"
+          "Broker %d is demoted. To let it lead: bin/millrace broker demote %<d --cancel"
               .formatted(localBrokerId));
     }
     if (uplink.isRelieved()) {

@@ -431,7 +431,7 @@ class TransactionalHandlerIT {
   @Test
   void seekBeyondTheEndIsReportedAndSkipsNothing() {
     produce(List.of("a1"));
-    var error = new CompletableFuture<Exception>();
+    var error = new CompletableFuture<Throwable>();
     var member = subscribe(config().errorListener(error::complete), this::copy);
     assertOutput(List.of("a1"));
 

@@ -191,7 +191,8 @@ final class BrokerTransitions {
     if (command.getDemoted()
         && draft.brokers.values().stream().allMatch(each -> each.demoted() || each.draining())) {
       throw new RejectedException(
-          "no other broker could take the leaders of broker %d: it is alone, or all others are demoted or being decommissioned; see `cluster status`",
+          "no other broker could take the leaders of broker %d: it is alone, or all others are"
+              + " demoted or being decommissioned; see `cluster status`",
           broker.id());
     }
   }

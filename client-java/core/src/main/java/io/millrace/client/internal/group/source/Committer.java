@@ -212,7 +212,7 @@ final class Committer {
     return Optional.ofNullable(stall);
   }
 
-  /** Gives the blocked results a last try, because a partition is being released. */
+  /** Tries the blocked results again at once, because a release or a seek waits for them. */
   void retryNow() {
     unblockNanos = blocked.isEmpty() ? unblockNanos : AT_ONCE;
     changed.signal();
@@ -450,8 +450,8 @@ final class Committer {
     MillraceException reason = aborted("a result of the handler is no longer valid");
     session.reclaimIfClaimed(result.record.partition(), reason);
     result.acks.forEach(ack -> session.reclaimIfClaimed(ack.partition(), reason));
-    session.acknowledge(
-        List.copyOf(result.acks)); // They are stale, so this only counts and reports them.
+    // They are stale, so this only counts and reports them.
+    session.acknowledge(List.copyOf(result.acks));
     finish(result, reason);
     onSpace.run();
   }
