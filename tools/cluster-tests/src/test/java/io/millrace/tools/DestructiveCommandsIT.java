@@ -122,7 +122,7 @@ class DestructiveCommandsIT {
     "group reset billing --topic orders --to-latest, billing|orders|0|7|10|3|0",
     "group reset billing --topic orders --to-earliest, billing|orders|0|7|0|0|7",
     "group delete billing, billing|offset in orders/0|7|-",
-    "group delete --idle 0, billing|partitions|1|-",
+    "group delete --idle 0, billing|partitions|3|-",
     "queue purge mailer, queue|30|0",
     "queue skip mailer/0 --offset 0, delayed after 1 attempt|finished",
     "queue cancel mailer/0 --offset 0, delayed after 1 attempt|discarded without a dead letter",
