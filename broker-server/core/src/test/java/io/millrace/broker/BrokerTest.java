@@ -99,7 +99,8 @@ class BrokerTest {
               .isEqualTo(
                   kind.name()
                       .matches(
-                          "QUEUE_.*|TRANSACTION_.*|DEAD_LETTER|AUTHENTICATE|USER_.*|BACKUP|RESTORE"));
+                          "QUEUE_.*|TRANSACTION_.*|DEAD_LETTER|AUTHENTICATE|USER_.*|BACKUP|RESTORE"
+                              + "|LOG_LEVEL"));
         }
       }
       try (RawClient client = connect(broker)) {
