@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import io.micrometer.core.instrument.simple.SimpleMeterRegistry;
 import io.millrace.auth.Authorizer;
+import io.millrace.broker.api.ClientActivity;
 import io.millrace.broker.api.Connection;
 import io.millrace.broker.common.Account;
 import io.millrace.broker.common.SharedBudget;
@@ -59,7 +60,11 @@ final class KafkaTarget implements FuzzTarget {
               Connection.class.getClassLoader(),
               new Class<?>[] {Connection.class},
               (proxy, method, arguments) ->
-                  method.getName().equals("account") ? Account.NEW_CONNECTIONS : null);
+                  switch (method.getName()) {
+                    case "account" -> Account.NEW_CONNECTIONS;
+                    case "activity" -> new ClientActivity();
+                    default -> null;
+                  });
 
   KafkaTarget() {
     ApiTable apis = new ApiTable();

@@ -5,6 +5,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import com.sun.management.ThreadMXBean;
 import io.micrometer.core.instrument.simple.SimpleMeterRegistry;
 import io.millrace.auth.Authorizer;
+import io.millrace.broker.api.ClientActivity;
 import io.millrace.broker.api.Connection;
 import io.millrace.broker.common.Account;
 import io.millrace.broker.common.SharedBudget;
@@ -52,7 +53,11 @@ class KafkaProtocolTest {
               Connection.class.getClassLoader(),
               new Class<?>[] {Connection.class},
               (proxy, method, arguments) ->
-                  method.getName().equals("account") ? Account.NEW_CONNECTIONS : null);
+                  switch (method.getName()) {
+                    case "account" -> Account.NEW_CONNECTIONS;
+                    case "activity" -> new ClientActivity();
+                    default -> null;
+                  });
 
   private final ByteBuffer frame = ByteBuffer.allocate(20 << 20);
   private final ApiTable apis = new ApiTable();
