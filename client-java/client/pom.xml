@@ -61,6 +61,7 @@
               <artifact>*:*</artifact>
               <excludes>
                 <exclude>com/google/protobuf/compiler/**</exclude>
+                <exclude>%regex[com/google/protobuf/(Api|Enum|EnumValue|Field|Method|Mixin|Option|Syntax|Type)(OrBuilder|Proto|[$].*)?[.]class]</exclude>
                 <exclude>io/netty/buffer/search/**</exclude>
                 <exclude>io/netty/channel/embedded/**</exclude>
                 <exclude>io/netty/channel/group/**</exclude>
