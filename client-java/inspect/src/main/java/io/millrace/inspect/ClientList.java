@@ -14,7 +14,6 @@ import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.TreeMap;
-import java.util.concurrent.CompletableFuture;
 import java.util.function.ToDoubleFunction;
 import org.jspecify.annotations.Nullable;
 
@@ -60,23 +59,13 @@ public record ClientList(List<Client> clients, boolean truncated, List<String> e
    */
   public static ClientList fetch(Admin admin, String topic, Duration timeout)
       throws InterruptedException {
-    Map<Integer, CompletableFuture<ClientListResponse>> calls = new TreeMap<>();
-    for (var broker : Calls.await(admin.describeCluster(), timeout).brokers()) {
-      calls.put(broker.id(), ClusterOperations.of(admin).listClients(broker.id(), topic));
-    }
-    List<ClientListResponse> responses = new ArrayList<>();
-    List<String> errors = new ArrayList<>();
-    for (var call : calls.entrySet()) {
-      try {
-        responses.add(Calls.await(call.getValue(), timeout));
-      } catch (MillraceException e) {
-        errors.add("the clients of broker " + call.getKey() + " are unknown: " + e.getMessage());
-        if (errors.size() == calls.size()) {
-          throw e;
-        }
-      }
-    }
-    return merge(responses, errors);
+    var operations = ClusterOperations.of(admin);
+    var lists =
+        BrokerResponses.askAll(admin, id -> operations.listClients(id, topic), timeout)
+            .requireAny();
+    return merge(
+        List.copyOf(lists.responses().values()),
+        lists.errors("the clients of broker %s are unknown: %s"));
   }
 
   static ClientList merge(List<ClientListResponse> responses, List<String> errors) {

@@ -104,9 +104,9 @@ public final class ClusterOperations {
     return toBroker(brokerId, Api.BROKER_STATUS, ctx -> request.setContext(ctx).build());
   }
 
-  /** Like {@link #brokerStatus(int, String)}, with the sizes of all files in the data directory. */
-  public CompletableFuture<BrokerStatusResponse> measureDirectory(int brokerId, String topic) {
-    var request = BrokerStatusRequest.newBuilder().setSegmentsOf(topic).setMeasureDirectory(true);
+  /** Like {@link #brokerStatus(int)}, with the sizes of all files in the data directory. */
+  public CompletableFuture<BrokerStatusResponse> measureDirectory(int brokerId) {
+    var request = BrokerStatusRequest.newBuilder().setMeasureDirectory(true);
     return toBroker(brokerId, Api.BROKER_STATUS, ctx -> request.setContext(ctx).build());
   }
 

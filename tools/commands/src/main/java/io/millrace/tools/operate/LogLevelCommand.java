@@ -1,18 +1,16 @@
 package io.millrace.tools.operate;
 
-import io.millrace.common.MillraceException;
+import io.millrace.inspect.BrokerResponses;
 import io.millrace.protocol.message.LogLevelRequest;
 import io.millrace.protocol.message.LogLevelResponse;
 import io.millrace.tools.cli.ClientCommand;
 import io.millrace.tools.cli.Output.Rows;
 import io.millrace.tools.cli.UsageException;
 import java.time.Duration;
-import java.util.ArrayList;
 import java.util.List;
-import java.util.Map;
 import java.util.Objects;
-import java.util.TreeMap;
-import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.Future;
+import java.util.function.IntFunction;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.event.Level;
 import picocli.CommandLine.Command;
@@ -55,30 +53,21 @@ public final class LogLevelCommand extends ClientCommand {
   @Override
   protected void run() throws InterruptedException {
     LogLevelRequest request = request();
-    Map<Integer, CompletableFuture<LogLevelResponse>> calls = new TreeMap<>();
-    List<Integer> ids =
-        broker != null
-            ? List.of(broker)
-            : await(admin().describeCluster()).brokers().stream().map(each -> each.id()).toList();
-    ids.forEach(id -> calls.put(id, operations().logLevel(id, request)));
+    IntFunction<Future<LogLevelResponse>> call = id -> operations().logLevel(id, request);
+    var levels =
+        broker == null
+            ? BrokerResponses.askAll(admin(), call, requestTimeout())
+            : BrokerResponses.ask(List.of(broker), call, requestTimeout());
 
     var rows = Rows.of("broker", "logger", "level", "remainingMillis");
-    List<String> errors = new ArrayList<>();
-    for (var call : calls.entrySet()) {
-      try {
-        for (var each : await(call.getValue()).getLoggersList()) {
-          Long remaining = each.hasRemainingMillis() ? each.getRemainingMillis() : null;
-          rows.add(call.getKey(), each.getName(), each.getLevel(), remaining);
-        }
-      } catch (MillraceException e) {
-        errors.add("broker " + call.getKey() + ": " + e.getMessage());
-        if (errors.size() == calls.size()) {
-          throw e;
-        }
+    for (var response : levels.requireAny().responses().entrySet()) {
+      for (var each : response.getValue().getLoggersList()) {
+        Long remaining = each.hasRemainingMillis() ? each.getRemainingMillis() : null;
+        rows.add(response.getKey(), each.getName(), each.getLevel(), remaining);
       }
     }
     output().rows(rows);
-    failIfIncomplete(errors);
+    failIfIncomplete(levels.errors("broker %s: %s"));
   }
 
   private LogLevelRequest request() {

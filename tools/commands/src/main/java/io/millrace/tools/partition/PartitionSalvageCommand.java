@@ -4,6 +4,7 @@ import static java.util.Objects.requireNonNull;
 
 import io.millrace.broker.cluster.metadata.state.ReplicaId;
 import io.millrace.client.admin.TopicDescription;
+import io.millrace.inspect.BrokerResponses;
 import io.millrace.inspect.Formats;
 import io.millrace.protocol.message.EntryRange;
 import io.millrace.protocol.message.PartitionSalvageRequest;
@@ -19,8 +20,6 @@ import java.util.ArrayList;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
-import java.util.TreeMap;
-import java.util.concurrent.CompletableFuture;
 import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Mixin;
@@ -261,11 +260,9 @@ final class PartitionSalvageCommand extends ClientCommand {
             .setExecute(lossFrom != null)
             .setAcceptLossFrom(lossFrom == null ? 0 : lossFrom)
             .build();
-    var calls = new TreeMap<Integer, CompletableFuture<PartitionSalvageResponse>>();
-    for (TopicDescription.Replica each : replicas.replicas()) {
-      calls.put(each.broker(), operations().salvage(each.broker(), request));
-    }
-    return ReplicaVerifier.awaitReachable(calls, requestTimeout(), progress()::step);
+    List<Integer> brokers = replicas.replicas().stream().map(each -> each.broker()).toList();
+    return BrokerResponses.ask(brokers, id -> operations().salvage(id, request), requestTimeout())
+        .reachable(progress()::step);
   }
 
   private static Rows rows(

@@ -3,9 +3,9 @@ package io.millrace.tools.partition;
 import static java.util.Objects.requireNonNull;
 
 import io.millrace.client.admin.Admin;
-import io.millrace.client.admin.ClusterDescription;
 import io.millrace.client.admin.TopicDescription;
 import io.millrace.common.MillraceException;
+import io.millrace.inspect.BrokerResponses;
 import io.millrace.inspect.Calls;
 import io.millrace.inspect.ClusterOperations;
 import io.millrace.protocol.message.BrokerStatusResponse;
@@ -69,27 +69,8 @@ public final class ReplicaVerifier {
 
   private Map<Integer, BrokerStatusResponse> statuses(Consumer<String> warnings)
       throws InterruptedException {
-    ClusterDescription cluster = Calls.await(admin.describeCluster(), requestTimeout);
-    var byBroker = new TreeMap<Integer, CompletableFuture<BrokerStatusResponse>>();
-    for (ClusterDescription.Broker broker : cluster.brokers()) {
-      byBroker.put(broker.id(), ClusterOperations.of(admin).brokerStatus(broker.id()));
-    }
-    return awaitReachable(byBroker, requestTimeout, warnings);
-  }
-
-  /** Returns the response of each broker, and reports those without one to {@code warnings}. */
-  static <T> Map<Integer, T> awaitReachable(
-      Map<Integer, CompletableFuture<T>> calls, Duration timeout, Consumer<String> warnings)
-      throws InterruptedException {
-    var responses = new TreeMap<Integer, T>();
-    for (var each : calls.entrySet()) {
-      try {
-        responses.put(each.getKey(), Calls.await(each.getValue(), timeout));
-      } catch (MillraceException e) {
-        warnings.accept("broker " + each.getKey() + " is unreachable: " + e.getMessage());
-      }
-    }
-    return responses;
+    return BrokerResponses.askAll(admin, ClusterOperations.of(admin)::brokerStatus, requestTimeout)
+        .reachable(warnings);
   }
 
   public Verdict verify(TopicDescription.Partition described) throws InterruptedException {

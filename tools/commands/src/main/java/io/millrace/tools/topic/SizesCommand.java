@@ -1,7 +1,6 @@
 package io.millrace.tools.topic;
 
-import io.millrace.client.admin.ClusterDescription;
-import io.millrace.common.MillraceException;
+import io.millrace.inspect.BrokerResponses;
 import io.millrace.protocol.message.BrokerStatusResponse;
 import io.millrace.protocol.message.CompactedInfo;
 import io.millrace.protocol.message.ReplicaRole;
@@ -17,8 +16,6 @@ import java.util.ArrayList;
 import java.util.Comparator;
 import java.util.LinkedHashMap;
 import java.util.List;
-import java.util.Map;
-import java.util.TreeMap;
 import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.Function;
@@ -52,8 +49,9 @@ final class SizesCommand extends ClientCommand {
       throw new UsageException("--segments needs a TOPIC");
     }
     UUID topicId = topic == null ? null : Topics.existing(admin(), topic, requestTimeout()).id();
-    var unreachable = new ArrayList<Integer>();
-    List<BrokerStatusResponse> brokers = fetchStatus(unreachable);
+    var statuses = BrokerResponses.askAll(admin(), this::status, requestTimeout());
+    List<BrokerStatusResponse> brokers = List.copyOf(statuses.reachable(progress()::step).values());
+    List<Integer> unreachable = List.copyOf(statuses.failures().keySet());
     List<BrokerReplica> held = replicasOf(brokers);
     var fields = new LinkedHashMap<String, Object>();
     if (topicId == null) {
@@ -79,24 +77,10 @@ final class SizesCommand extends ClientCommand {
     failIf(!unreachable.isEmpty());
   }
 
-  private List<BrokerStatusResponse> fetchStatus(List<Integer> unreachable)
-      throws InterruptedException {
-    var responses = new TreeMap<Integer, CompletableFuture<BrokerStatusResponse>>();
-    ClusterDescription cluster = await(admin().describeCluster());
-    for (ClusterDescription.Broker broker : cluster.brokers()) {
-      responses.put(broker.id(), operations().measureDirectory(broker.id(), segments ? topic : ""));
-    }
-    var brokers = new ArrayList<BrokerStatusResponse>();
-    for (Map.Entry<Integer, CompletableFuture<BrokerStatusResponse>> response :
-        responses.entrySet()) {
-      try {
-        brokers.add(await(response.getValue()));
-      } catch (MillraceException e) {
-        unreachable.add(response.getKey());
-        progress().step("Broker " + response.getKey() + " is unreachable: " + e.getMessage());
-      }
-    }
-    return brokers;
+  private CompletableFuture<BrokerStatusResponse> status(int broker) {
+    return topic == null
+        ? operations().measureDirectory(broker)
+        : operations().brokerStatus(broker, segments ? topic : "");
   }
 
   private static List<BrokerReplica> replicasOf(List<BrokerStatusResponse> brokers) {
