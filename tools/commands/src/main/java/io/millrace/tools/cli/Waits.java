@@ -5,12 +5,19 @@ import java.time.Duration;
 /** Polls for conditions that offer no notification, such as the state of another process. */
 public final class Waits {
   private static final long POLL_MILLIS = 20;
+  private static final long WORK_POLL_MILLIS = 200;
 
   private Waits() {}
 
   /** A condition whose evaluation may block or throw. */
   public interface Condition<E extends Exception> {
     boolean holds() throws E, InterruptedException;
+  }
+
+  /** Work that the cluster does in the background. */
+  public interface Work {
+    /** Describes the remaining work, or returns an empty string if there is none. */
+    String remaining() throws InterruptedException;
   }
 
   /** Waits until the condition holds. Returns false on timeout. */
@@ -33,5 +40,25 @@ public final class Waits {
       Thread.sleep(pause);
     }
     return true;
+  }
+
+  /**
+   * Polls until no work remains, and shows the remaining work as progress.
+   *
+   * @return what remains at the timeout, or an empty string
+   */
+  public static String untilDone(Duration timeout, Work work, Progress progress)
+      throws InterruptedException {
+    long deadline = System.nanoTime() + timeout.toNanos();
+    String remaining = work.remaining();
+    while (!remaining.isEmpty() && System.nanoTime() - deadline < 0) {
+      if (progress.due()) {
+        progress.show(remaining);
+      }
+      Thread.sleep(WORK_POLL_MILLIS);
+      remaining = work.remaining();
+    }
+    progress.clear();
+    return remaining;
   }
 }

@@ -7,6 +7,7 @@ import io.millrace.protocol.message.PartitionInfo;
 import io.millrace.protocol.message.TopicInfo;
 import io.millrace.tools.cli.ClientCommand;
 import io.millrace.tools.cli.CommandException;
+import io.millrace.tools.cli.Waits;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
@@ -25,7 +26,6 @@ import picocli.CommandLine.Parameters;
     })
 public final class DemoteCommand extends ClientCommand {
 
-  private static final long POLL_MILLIS = 200;
   private static final int NAMED_PARTITIONS = 5;
 
   @Parameters(paramLabel = "N", description = "Broker id.")
@@ -57,28 +57,25 @@ public final class DemoteCommand extends ClientCommand {
   }
 
   private void awaitTransfers() throws InterruptedException {
-    long deadline = System.nanoTime() + timeout.toNanos();
-    Led led = led(metadata());
-    while (!led.movable.isEmpty() && System.nanoTime() - deadline < 0) {
-      if (progress().due()) {
-        progress().show("broker " + broker + " still leads " + describe(led.movable));
-      }
-      Thread.sleep(POLL_MILLIS);
-      led = led(metadata());
-    }
-    progress().clear();
-    if (!led.movable.isEmpty()) {
+    String remaining = Waits.untilDone(timeout, this::remainingTransfers, progress());
+    if (!remaining.isEmpty()) {
       throw new CommandException(
-          "broker %d is demoted, but still leads %s after %s. A successor must be in sync and not"
-              + " demoted; see: bin/millrace cluster status",
-          broker, describe(led.movable), Formats.duration(timeout));
+          "%s after %s, and stays demoted. A successor must be in sync and not demoted; see:"
+              + " bin/millrace cluster status",
+          remaining, Formats.duration(timeout));
     }
+    Led led = led(metadata());
     if (!led.onlyHere.isEmpty()) {
       throw new CommandException(
           "broker %d is demoted, but has the only replica of %s. Raise the replication factor, or"
               + " use: bin/millrace partition reassign",
           broker, describe(led.onlyHere));
     }
+  }
+
+  private String remainingTransfers() throws InterruptedException {
+    List<String> movable = led(metadata()).movable;
+    return movable.isEmpty() ? "" : "broker " + broker + " still leads " + describe(movable);
   }
 
   private Led led(MetadataResponse metadata) {
