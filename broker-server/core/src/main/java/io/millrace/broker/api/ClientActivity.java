@@ -74,7 +74,7 @@ public final class ClientActivity {
     current().add(topic, true, bytes, records);
   }
 
-  /** Counts what a response delivers. */
+  /** Counts the records or jobs that a response hands to the client. */
   public synchronized void read(String topic, long bytes, long records) {
     current().add(topic, false, bytes, records);
   }

@@ -113,7 +113,6 @@ final class LogLevels {
     long endMillis = scheduler.nowMillis() + millis;
     var expiry = scheduler.schedule(millis, () -> expire(logger, endMillis));
     changes.put(logger, new Change(configured, endMillis, expiry));
-    // The event comes first, because the new level may silence it.
     events.accept(
         "Logging %s at %s for %s".formatted(logger.getName(), level, Formats.millis(millis)));
     logger.setLevel(level);

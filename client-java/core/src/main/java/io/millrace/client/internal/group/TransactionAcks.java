@@ -167,7 +167,7 @@ public final class TransactionAcks {
     }
   }
 
-  /** Returns the partitions whose leaders had not taken their progress when the staging failed. */
+  /** After a failed staging, returns the partitions whose leaders did not confirm the acks. */
   public Set<TopicPartition> unstaged() {
     return unstaged;
   }

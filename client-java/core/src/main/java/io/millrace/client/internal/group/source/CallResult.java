@@ -31,7 +31,7 @@ final class CallResult {
   /** Orders the results as their calls have ended. */
   long sequence;
 
-  /** Tells the observers of the sends whether those have committed. */
+  /** Ends with the transaction, so that the trace of a send shows whether it has committed. */
   final CompletableFuture<RecordMetadata> outcome = new CompletableFuture<>();
 
   /** Whether the result gets a transaction of its own, to show whose send is invalid. */
