@@ -125,6 +125,20 @@ class TortureIT {
             new Step(Fault.PARTITION, 1, 1500, Then.RECOVER)));
   }
 
+  /** Broker 3 restarts alone, so it rejects the login that ends its fault until the others run. */
+  @Tag("torture")
+  @Example
+  void endsTheFaultOfABrokerThatCannotCheckLogins() throws Exception {
+    assertSurvives(
+        3,
+        new Setup(5, FsyncPolicy.ALWAYS, true, false, false),
+        List.of(
+            new Step(Fault.KILL, 0, 500, Then.OVERLAP),
+            new Step(Fault.KILL, 0, 500, Then.OVERLAP),
+            new Step(Fault.ROLLING_RESTART, 0, 500, Then.OVERLAP),
+            new Step(Fault.PARTITION, 0, 500, Then.RECOVER)));
+  }
+
   @Provide
   Arbitrary<List<Step>> everyFault() {
     return steps(2).list().uniqueElements(Step::fault).ofSize(TortureTarget.FAULTS.size());

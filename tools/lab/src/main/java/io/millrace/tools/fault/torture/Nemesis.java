@@ -150,22 +150,28 @@ final class Nemesis {
     proxy.heal();
     paused.clear();
     requested.keySet().removeAll(down);
-    for (int broker : requested.keySet()) {
-      if (!Waits.until(
-          TestCluster.RECOVERY_TIMEOUT,
-          200,
-          () -> send(broker, NetworkFaultsRequest.newBuilder()))) {
-        throw new CommandException("broker %d does not respond", broker);
-      }
-    }
-    requested.clear();
+    endRequestedFaults();
     cluster.start(List.copyOf(down));
     down.clear();
+    // A broker that has restarted without a majority can check the login only from now on.
+    if (!Waits.until(TestCluster.RECOVERY_TIMEOUT, 200, this::endRequestedFaults)) {
+      throw new CommandException("brokers %s do not respond", requested.keySet());
+    }
     for (String topic : shrunkTopics) {
       setReplicas(topic, 3);
     }
     shrunkTopics.clear();
     history.faultsEnded();
+  }
+
+  /** Asks each broker once to end its faults. Returns whether all of them have. */
+  private boolean endRequestedFaults() throws InterruptedException {
+    for (int broker : List.copyOf(requested.keySet())) {
+      if (send(broker, NetworkFaultsRequest.newBuilder())) {
+        requested.remove(broker);
+      }
+    }
+    return requested.isEmpty();
   }
 
   private void kill(int broker) throws IOException, InterruptedException {
