@@ -355,6 +355,10 @@ mirror() {
   eventually check_prints ''
   read_copy | is_records 1 150
 
+  # The group has the topic's name, and MirrorMaker stores an offset of 0 for its checkpoints. The
+  # check must ignore that one, whether it is read before or after the topic's.
+  [[ $(grep -c Checkpoint "$WORK/copied") == 0 ]]
+
   # The check finds a record that is not copied, also if the offset that it asks for is deleted.
   kill "$mirror_maker"
   wait "$mirror_maker" || (($? == 143))
