@@ -15,11 +15,13 @@ import io.millrace.transaction.message.Begin;
 import io.millrace.transaction.message.StagedCommit;
 import io.millrace.transaction.message.TableEntry;
 import io.millrace.transaction.message.TableImage;
+import java.util.ArrayDeque;
 import java.util.ArrayList;
 import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
+import java.util.Queue;
 import java.util.Set;
 import java.util.TreeMap;
 import java.util.function.Consumer;
@@ -94,6 +96,10 @@ final class TransactionTable {
   @GuardedBy("this")
   private final Set<Enlistment> enlistments = new LinkedHashSet<>();
 
+  /** The numbers of the last applied markers, as many as can be in flight. Not checkpointed. */
+  @GuardedBy("this")
+  private final Queue<Long> lastEnded = new ArrayDeque<>();
+
   private final OffsetRanges aborted = new OffsetRanges();
 
   @GuardedBy("this")
@@ -156,8 +162,8 @@ final class TransactionTable {
    */
   synchronized boolean markerArrived(TransactionMarker marker) {
     boolean needed = false;
-    Open open = openByProducer.get(marker.getProducerId());
-    if (open != null && open.begin.getNumber() == marker.getNumber()) {
+    Open open = find(marker);
+    if (open != null) {
       open.ending = true;
       needed = true;
     }
@@ -168,6 +174,19 @@ final class TransactionTable {
       }
     }
     return needed;
+  }
+
+  /**
+   * Returns whether this replica has recently applied a marker, so that it need not be repeated.
+   */
+  synchronized boolean hasApplied(TransactionMarker marker) {
+    return find(marker) == null && lastEnded.contains(marker.getNumber());
+  }
+
+  @GuardedBy("this")
+  private @Nullable Open find(TransactionMarker marker) {
+    Open open = openByProducer.get(marker.getProducerId());
+    return open != null && open.begin.getNumber() == marker.getNumber() ? open : null;
   }
 
   @GuardedBy("this")
@@ -237,9 +256,15 @@ final class TransactionTable {
 
   @GuardedBy("this")
   private void end(TransactionMarker marker) {
-    Open open = openByProducer.get(marker.getProducerId());
-    if (open != null && open.begin.getNumber() == marker.getNumber()) {
+    Open open = find(marker);
+    if (open != null) {
       close(open, marker.getCommit());
+    }
+    if (!lastEnded.contains(marker.getNumber())) {
+      lastEnded.add(marker.getNumber());
+    }
+    if (lastEnded.size() > MarkerSender.MAX_IN_FLIGHT_PER_PARTITION) {
+      lastEnded.remove();
     }
   }
 

@@ -129,7 +129,7 @@ final class SimulatedPartition {
   }
 
   CompletableFuture<Void> end(TransactionMarker marker) {
-    return table.markerArrived(marker)
+    return !table.hasApplied(marker) && table.markerArrived(marker)
         ? propose(TableEntry.newBuilder().setMarker(marker))
         : completedFuture(null);
   }

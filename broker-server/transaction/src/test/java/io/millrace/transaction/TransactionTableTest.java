@@ -120,6 +120,31 @@ class TransactionTableTest {
     assertThat(table.accepts(PRODUCER, 0)).isFalse();
   }
 
+  @Test
+  void remembersAsManyAppliedMarkersAsCanBeInFlight() {
+    int last = MarkerSender.MAX_IN_FLIGHT_PER_PARTITION + 1;
+    for (int number = 1; number <= last; number++) {
+      begin(number);
+      table.markerArrived(marker(number, true));
+      assertThat(table.hasApplied(marker(number, true))).isFalse();
+      end(number, true);
+      end(number, true); // A repetition takes no second place.
+    }
+
+    assertThat(table.hasApplied(marker(1, true))).isFalse();
+    assertThat(table.hasApplied(marker(2, true))).isTrue();
+    assertThat(table.hasApplied(marker(last, true))).isTrue();
+  }
+
+  /** A metadata log that has lost entries hands out their numbers again. */
+  @Test
+  void openTransactionNeedsItsMarkerEvenIfTheNumberHasEndedBefore() {
+    end(812, true);
+    begin(812);
+
+    assertThat(table.hasApplied(marker(812, true))).isFalse();
+  }
+
   /** Otherwise a client could fill the disk and the heap by adding partitions without writing. */
   @Test
   void markerOfATransactionWithoutWritesLeavesNoTrace() {
