@@ -96,7 +96,11 @@ final class TransactionTable {
   @GuardedBy("this")
   private final Set<Enlistment> enlistments = new LinkedHashSet<>();
 
-  /** The numbers of the last applied markers, as many as can be in flight. Not checkpointed. */
+  /**
+   * The numbers of the transactions whose markers were applied last. The coordinator repeats a
+   * marker whose response is late, so this holds as many as it sends to a partition at once.
+   * Checkpoints leave it out, because a forgotten marker is only handled like a new one.
+   */
   @GuardedBy("this")
   private final Queue<Long> lastEnded = new ArrayDeque<>();
 

@@ -32,12 +32,13 @@ class ParticipantIT {
           .until(
               () -> {
                 leader.elect();
-                return endUnknownTransaction(leader.services()).isOk();
+                return endUnknownTransaction(leader.services(), 1).isOk();
               });
 
       leader.depose();
 
-      assertThat(endUnknownTransaction(leader.services()))
+      // This ends another transaction, because a failed attempt above logs the first marker.
+      assertThat(endUnknownTransaction(leader.services(), 2))
           .isInstanceOfSatisfying(
               Failure.class, error -> assertThat(error.code()).isEqualTo(ErrorCode.NOT_READY));
       leader.assertBelievesItLeads();
@@ -62,7 +63,7 @@ class ParticipantIT {
             int leader = cluster.leaderOf("orders", 0);
             cluster.isolate(leader);
             Status status =
-                endUnknownTransaction(BrokerInternals.servicesOf(cluster.broker(leader)));
+                endUnknownTransaction(BrokerInternals.servicesOf(cluster.broker(leader)), 1);
             cluster.heal();
             return status;
           };
@@ -72,10 +73,10 @@ class ParticipantIT {
     }
   }
 
-  private static Status endUnknownTransaction(BrokerServices broker) {
+  private static Status endUnknownTransaction(BrokerServices broker, long number) {
     var partition =
         broker.partitions().find(broker.metadataGroup().state().topic("orders").id(), 0);
-    var marker = TransactionMarker.newBuilder().setProducerId(7).setNumber(1).setCommit(true);
+    var marker = TransactionMarker.newBuilder().setProducerId(7).setNumber(number).setCommit(true);
     return ((Participant) partition.transactions()).end(marker.build()).join();
   }
 }
