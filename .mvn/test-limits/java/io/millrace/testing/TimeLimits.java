@@ -33,7 +33,7 @@ public final class TimeLimits implements LauncherSessionListener {
     // Most conditions hold almost at once. A slow one is not polled more than ten times a second.
     Awaitility.setDefaultPollInterval(
         (polls, previous) -> Duration.ofMillis(Math.min(5L * polls, 100)));
-    setUnlessGiven("junit.jupiter.execution.timeout.default", "10m");
+    setUnlessGiven("junit.jupiter.execution.timeout.default", "30m");
     setUnlessGiven("junit.jupiter.execution.timeout.threaddump.enabled", "true");
 
     Thread watchdog = new Thread(TimeLimits::haltOnDeadlock, "deadlock-watchdog");

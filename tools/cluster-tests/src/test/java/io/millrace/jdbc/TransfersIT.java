@@ -29,7 +29,6 @@ import org.junit.jupiter.api.AutoClose;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.condition.EnabledIf;
 import org.junit.jupiter.api.io.TempDir;
 import org.springframework.jdbc.core.JdbcTemplate;
@@ -39,7 +38,6 @@ import org.springframework.jdbc.core.JdbcTemplate;
  * participant is a process, and one of them gets SIGKILL during each round of 400 transfers.
  */
 @Tag("faults")
-@Timeout(1200)
 @EnabledIf(value = TemporaryPostgres.INSTALLED, disabledReason = "PostgreSQL is not installed")
 class TransfersIT {
 

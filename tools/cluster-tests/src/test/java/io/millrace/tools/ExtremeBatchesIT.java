@@ -47,7 +47,6 @@ import org.apache.kafka.common.serialization.ByteArrayDeserializer;
 import org.awaitility.core.ConditionFactory;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.extension.RegisterExtension;
 
 /**
@@ -57,7 +56,6 @@ import org.junit.jupiter.api.extension.RegisterExtension;
  */
 @Tag("faults")
 @Tag("torture")
-@Timeout(1800)
 class ExtremeBatchesIT {
   private static final int PARTITIONS = 32;
   private static final List<Compression> CODECS =

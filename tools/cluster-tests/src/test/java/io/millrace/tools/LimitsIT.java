@@ -47,7 +47,6 @@ import java.util.stream.Collectors;
 import java.util.stream.IntStream;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.extension.RegisterExtension;
 
 /**
@@ -56,7 +55,6 @@ import org.junit.jupiter.api.extension.RegisterExtension;
  */
 @Tag("faults")
 @Tag("torture")
-@Timeout(1800)
 class LimitsIT {
   private static final int PARTITIONS = 100;
   private static final List<String> TOPICS = List.of("flood-a", "flood-b", "flood-c", "flood-d");

@@ -57,11 +57,9 @@ import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
 
 /** Protocol-level tests of consumer groups during leader and coordinator changes. */
-@Timeout(1800)
 class GroupsIT {
 
   private static final String TOPIC = "orders";

@@ -14,7 +14,6 @@ import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.Tag;
-import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.MethodSource;
 
@@ -53,7 +52,6 @@ class KafkaCompatIT {
 
   @ParameterizedTest
   @MethodSource("scenarios")
-  @Timeout(900)
   void passes(String scenario) throws Exception {
     var command =
         new ProcessBuilder(

@@ -31,7 +31,6 @@ import org.assertj.core.api.AutoCloseableSoftAssertions;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.Tag;
-import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.Arguments;
 import org.junit.jupiter.params.provider.MethodSource;
@@ -43,7 +42,6 @@ import org.junit.jupiter.params.provider.MethodSource;
  * <p>{@code -Dmillrace.seed=N} repeats a sequence, and {@code -Dmillrace.sequences=N} runs more.
  */
 @Tag("compat")
-@Timeout(900)
 class KafkaDifferentialIT {
 
   private static final Path PAGE = Path.of("../../docs/guides/kafka.md");

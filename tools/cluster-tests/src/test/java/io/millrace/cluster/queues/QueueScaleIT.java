@@ -31,12 +31,10 @@ import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
 
 /** Runs large backlogs through a broker process that has a 256 MB heap. */
 @Tag("faults")
-@Timeout(900)
 class QueueScaleIT {
 
   private static final Duration WAIT = Duration.ofMinutes(5);

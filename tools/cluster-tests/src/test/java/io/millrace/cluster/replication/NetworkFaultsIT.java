@@ -30,12 +30,10 @@ import java.nio.charset.StandardCharsets;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
-import java.util.concurrent.TimeUnit;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.EnumSource;
 
@@ -43,7 +41,6 @@ import org.junit.jupiter.params.provider.EnumSource;
  * Injects network faults between three brokers under load. To set the number of isolations, use
  * {@code -Dmillrace.heals=100}.
  */
-@Timeout(value = 30, unit = TimeUnit.MINUTES)
 class NetworkFaultsIT {
 
   private static final String TOPIC = "ledger";

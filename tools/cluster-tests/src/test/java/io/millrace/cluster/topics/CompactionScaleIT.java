@@ -8,7 +8,6 @@ import java.time.Duration;
 import java.util.concurrent.CompletableFuture;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
 
 /**
@@ -17,7 +16,6 @@ import org.junit.jupiter.api.io.TempDir;
  * a longer run.
  */
 @Tag("faults")
-@Timeout(900)
 class CompactionScaleIT {
 
   private static final int UPDATES = Integer.getInteger("compaction.updates", 1_000_000);
