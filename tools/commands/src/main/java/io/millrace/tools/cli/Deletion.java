@@ -7,8 +7,9 @@ import java.time.Duration;
 import java.util.ArrayDeque;
 import java.util.Deque;
 import java.util.List;
-import java.util.concurrent.Future;
+import java.util.concurrent.CompletableFuture;
 import java.util.function.Function;
+import java.util.function.LongSupplier;
 import java.util.stream.Stream;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
@@ -20,7 +21,10 @@ import picocli.CommandLine.Parameters;
 public final class Deletion {
 
   /** Deletions that are in flight together share their fsyncs. */
-  private static final int IN_FLIGHT = 64;
+  private static final int MAX_IN_FLIGHT = 64;
+
+  /** A deletion is slow if it needs more than the request timeout divided by this. */
+  private static final int SLOW_DIVISOR = 10;
 
   @Parameters(arity = "0..1", paramLabel = "NAME", description = "The name to delete.")
   private String name;
@@ -65,27 +69,50 @@ public final class Deletion {
   /**
    * Deletes the names, and prints a row for each. It continues after a failure, and then fails the
    * command.
+   *
+   * <p>The number of deletions in flight starts at one. It falls with each slow success, and rises
+   * with every other result. One deletion can touch every partition, so a fixed number would
+   * overload a large cluster until its requests time out. A failure does not count as slow, because
+   * an unavailable partition takes the whole timeout under any load.
    */
   public static void deleteAll(
       CommandContext context,
       Duration timeout,
       List<String> names,
-      Function<String, Future<?>> delete)
+      Function<String, CompletableFuture<?>> delete)
+      throws InterruptedException {
+    deleteAll(context, timeout, names, delete, System::nanoTime);
+  }
+
+  static void deleteAll(
+      CommandContext context,
+      Duration timeout,
+      List<String> names,
+      Function<String, CompletableFuture<?>> delete,
+      LongSupplier nanoTime)
       throws InterruptedException {
     var rows = Rows.of("name", "deleted", "error");
     int failures = 0;
-    Deque<Future<?>> inFlight = new ArrayDeque<>();
+    int window = 1;
+    Deque<CompletableFuture<Duration>> inFlight = new ArrayDeque<>();
     for (int done = 0; done < names.size(); done++) {
-      while (inFlight.size() < Math.min(IN_FLIGHT, names.size() - done)) {
-        inFlight.add(delete.apply(names.get(done + inFlight.size())));
+      while (inFlight.size() < Math.min(window, names.size() - done)) {
+        long startNanos = nanoTime.getAsLong();
+        inFlight.add(
+            delete
+                .apply(names.get(done + inFlight.size()))
+                .thenApply(deleted -> Duration.ofNanos(nanoTime.getAsLong() - startNanos)));
       }
+      boolean slow = false;
       try {
-        Calls.await(inFlight.remove(), timeout);
+        Duration elapsed = Calls.await(inFlight.remove(), timeout);
+        slow = elapsed.compareTo(timeout.dividedBy(SLOW_DIVISOR)) > 0;
         rows.add(names.get(done), true, null);
       } catch (MillraceException e) {
         rows.add(names.get(done), false, e.getMessage());
         failures++;
       }
+      window = slow ? Math.max(1, window - 1) : Math.min(MAX_IN_FLIGHT, window + 1);
       if (context.progress().due()) {
         context.progress().show("deleted %d of %d", done + 1 - failures, names.size());
       }
