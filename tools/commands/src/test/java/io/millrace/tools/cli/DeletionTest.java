@@ -5,12 +5,14 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.millrace.common.ErrorCode;
 import io.millrace.common.MillraceException;
+import java.io.ByteArrayOutputStream;
 import java.io.InputStream;
 import java.io.OutputStream;
 import java.io.PrintStream;
 import java.nio.charset.StandardCharsets;
 import java.time.Duration;
 import java.util.Comparator;
+import java.util.List;
 import java.util.Map;
 import java.util.PriorityQueue;
 import java.util.Queue;
@@ -23,7 +25,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
-/** Deletes a thousand names in simulated time. */
+/** The tests of the pace delete a thousand names in simulated time. */
 class DeletionTest {
   private static final Duration TIMEOUT = Duration.ofSeconds(30);
   private static final int NAMES = 1000;
@@ -81,6 +83,22 @@ class DeletionTest {
     assertThatThrownBy(() -> deleteAll(delete))
         .hasMessageStartingWith(NAMES / every + " deletions failed");
     assertThat(now).isLessThan(TIMEOUT.multipliedBy(25));
+  }
+
+  @Test
+  void longDeletionShowsProgress() throws Exception {
+    var bytes = new ByteArrayOutputStream();
+    var screen = new PrintStream(bytes, true, StandardCharsets.UTF_8);
+    var terminal = new Terminal(InputStream.nullInputStream(), screen, screen, true, Map.of());
+    var later = CompletableFuture.delayedExecutor(250, TimeUnit.MILLISECONDS);
+
+    Deletion.deleteAll(
+        new CommandContext(terminal),
+        Duration.ofHours(1),
+        List.of("orders"),
+        name -> CompletableFuture.supplyAsync(() -> name, later));
+
+    assertThat(bytes.toString(StandardCharsets.UTF_8)).contains("deleted 1 of 1");
   }
 
   private CompletableFuture<?> respondAfter(Duration delay) {
