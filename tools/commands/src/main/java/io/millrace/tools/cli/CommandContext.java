@@ -44,6 +44,7 @@ public final class CommandContext {
       Pattern.compile("(?<![\\w/])bin/millrace (?=[a-z])(?![^;]*--(home|help|config))");
 
   private @Nullable String bootstrapOption;
+  private @Nullable Progress progress;
   private final Terminal terminal;
   private final CompletableFuture<Integer> exitCode = new CompletableFuture<>();
 
@@ -59,8 +60,12 @@ public final class CommandContext {
     return new Output(format, terminal.out());
   }
 
-  public Progress progress() {
-    return new Progress(terminal, quiet, this::forThisCluster);
+  /** Returns the command's one progress line. Call it only after the options have been parsed. */
+  public synchronized Progress progress() {
+    if (progress == null) {
+      progress = new Progress(terminal, quiet, this::forThisCluster);
+    }
+    return progress;
   }
 
   void setBootstrapOption(String addresses) {

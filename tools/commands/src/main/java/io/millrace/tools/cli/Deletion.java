@@ -23,9 +23,6 @@ public final class Deletion {
   /** Deletions that are in flight together share their fsyncs. */
   private static final int MAX_IN_FLIGHT = 64;
 
-  /** A deletion is slow if it needs more than the request timeout divided by this. */
-  private static final int SLOW_DIVISOR = 10;
-
   @Parameters(arity = "0..1", paramLabel = "NAME", description = "The name to delete.")
   private String name;
 
@@ -92,7 +89,7 @@ public final class Deletion {
       LongSupplier nanoTime)
       throws InterruptedException {
     var rows = Rows.of("name", "deleted", "error");
-    Progress progress = context.progress();
+    Duration slowAfter = timeout.dividedBy(10);
     int failures = 0;
     int window = 1;
     Deque<CompletableFuture<Duration>> inFlight = new ArrayDeque<>();
@@ -107,19 +104,19 @@ public final class Deletion {
       boolean slow = false;
       try {
         Duration elapsed = Calls.await(inFlight.remove(), timeout);
-        slow = elapsed.compareTo(timeout.dividedBy(SLOW_DIVISOR)) > 0;
+        slow = elapsed.compareTo(slowAfter) > 0;
         rows.add(names.get(done), true, null);
       } catch (MillraceException e) {
         rows.add(names.get(done), false, e.getMessage());
         failures++;
       }
       window = slow ? Math.max(1, window - 1) : Math.min(MAX_IN_FLIGHT, window + 1);
-      if (progress.due()) {
-        progress.show("deleted %d of %d", done + 1 - failures, names.size());
+      if (context.progress().due()) {
+        context.progress().show("deleted %d of %d", done + 1 - failures, names.size());
       }
     }
 
-    progress.clear();
+    context.progress().clear();
     context.output().rows(rows);
     if (failures > 0) {
       throw new CommandException("%d deletions failed; repeating the command is safe", failures);

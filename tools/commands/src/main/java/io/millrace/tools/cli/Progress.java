@@ -6,7 +6,7 @@ import java.util.function.UnaryOperator;
 
 /**
  * Prints status messages on standard error. On a terminal, the progress line is overwritten in
- * place; elsewhere it is printed every few seconds. Not thread-safe.
+ * place; elsewhere it is printed every few seconds. Thread-safe.
  */
 public final class Progress {
   private static final long TERMINAL_INTERVAL_NANOS = 200_000_000L;
@@ -34,7 +34,7 @@ public final class Progress {
   }
 
   /** Returns whether it is time to update the progress line. */
-  public boolean due() {
+  public synchronized boolean due() {
     return !quiet && System.nanoTime() - lastNanos >= intervalNanos;
   }
 
@@ -43,7 +43,7 @@ public final class Progress {
     show(String.format(Locale.ROOT, format, arguments));
   }
 
-  public void show(String message) {
+  public synchronized void show(String message) {
     if (quiet) {
       return;
     }
@@ -63,7 +63,7 @@ public final class Progress {
     step(String.format(Locale.ROOT, format, arguments));
   }
 
-  public void step(String text) {
+  public synchronized void step(String text) {
     if (quiet) {
       return;
     }
@@ -80,7 +80,7 @@ public final class Progress {
   }
 
   /** Erases the progress line. */
-  public void clear() {
+  public synchronized void clear() {
     if (overwrite && width > 0) {
       err.print("\r" + " ".repeat(width) + "\r");
       err.flush();

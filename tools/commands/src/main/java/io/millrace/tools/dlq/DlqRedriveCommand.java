@@ -63,11 +63,11 @@ final class DlqRedriveCommand extends ClientCommand {
       show(redrive.plan(selection));
       return;
     }
-    Progress progress = progress();
     var ending = new AtomicBoolean();
     context.onSignal(() -> ending.set(true), requestTimeout());
-    Redrive.Result result = redrive.run(selection, new Pace(new Throttler(rate), progress, ending));
-    progress.clear();
+    Redrive.Result result =
+        redrive.run(selection, new Pace(new Throttler(rate), progress(), ending));
+    progress().clear();
     Map<String, Object> fields = new LinkedHashMap<>();
     fields.put("topic", topic);
     fields.put("redriven", result.sent());

@@ -25,7 +25,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
-/** The tests of the pace delete a thousand names in simulated time. */
+/** Deletes names on a model of a cluster. All but the progress test run in simulated time. */
 class DeletionTest {
   private static final Duration TIMEOUT = Duration.ofSeconds(30);
   private static final int NAMES = 1000;
@@ -34,6 +34,7 @@ class DeletionTest {
 
   /** Advances the time while the command waits for it. */
   private final class Pending<T> extends CompletableFuture<T> {
+    /** Makes derived futures advance the time too, because the command waits for one of those. */
     @Override
     public <U> CompletableFuture<U> newIncompleteFuture() {
       return new Pending<>();
