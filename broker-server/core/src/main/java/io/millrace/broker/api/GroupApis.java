@@ -131,6 +131,7 @@ public record GroupApis(
 
   /** Merges the coordinator's groups (null on other brokers) with those of local leaders. */
   private GroupListResponse listWithLag(@Nullable List<GroupListing> coordinated) {
+    boolean leaderMissing = !leaders.withoutLeader(metadata.state()).isEmpty();
     Map<String, GroupListing.Builder> groups = new TreeMap<>();
     if (coordinated != null) {
       for (GroupListing group : coordinated) {
@@ -151,7 +152,7 @@ public record GroupApis(
     GroupListResponse.Builder response =
         GroupListResponse.newBuilder().setBrokerId(brokerId).setCoordinator(coordinated != null);
     groups.values().forEach(response::addGroups);
-    return response.build();
+    return response.setLeaderMissing(leaderMissing).build();
   }
 
   private static void addLag(GroupListing.Builder group, OffsetFetchResult offsets) {

@@ -17,7 +17,9 @@ import java.util.concurrent.CompletableFuture;
  * }</pre>
  *
  * <p>Threading, timeouts and errors are as in {@link Admin}. Every operation is safe to repeat
- * after an unknown outcome.
+ * after an unknown outcome. While all brokers respond, {@link #list} and {@link #describe} wait up
+ * to a fifth of the request timeout for a missing leader, and then report it with the other
+ * results.
  */
 public interface GroupAdmin {
 
@@ -67,7 +69,8 @@ public interface GroupAdmin {
   /**
    * The result of {@link #list}.
    *
-   * @param brokerErrors one message per broker that failed to respond, whose data is missing
+   * @param brokerErrors why data is missing: one message per broker that failed to respond, or one
+   *     for missing leaders
    */
   record Listing(List<Group> groups, List<String> brokerErrors) {}
 

@@ -93,8 +93,8 @@ class MixedVersionsIT {
     JsonObject sends = JsonParser.parseString(load.stop()).getAsJsonObject();
     long sent = sends.get("sent").getAsLong();
     assertThat(sends.get("acked").getAsLong()).isEqualTo(sent);
-    await().until(() -> describe("queue", "workers").get("acked").getAsLong() == sent);
-    await().until(() -> sum(describe("group", "readers"), "committed") == sent);
+    await().until(() -> current("queue describe workers").get("acked").getAsLong() == sent);
+    await().until(() -> sum(current("group describe readers"), "committed") == sent);
     assertThat(group.stop().lines().distinct()).hasSize((int) sent);
     assertThat(queue.stop().lines().distinct()).hasSize((int) sent);
     current("partition verify load");
@@ -142,9 +142,9 @@ class MixedVersionsIT {
           .isNotEqualTo(upgraded.contains(broker.get("broker").getAsInt()));
     }
     released("topic create step-" + processes.size()).finish();
-    long target = sum(describe("group", "readers"), "highWatermark") + 500;
-    await().until(() -> sum(describe("group", "readers"), "committed") > target);
-    await().until(() -> describe("queue", "workers").get("acked").getAsLong() > target);
+    long target = sum(current("group describe readers"), "highWatermark") + 500;
+    await().until(() -> sum(current("group describe readers"), "committed") > target);
+    await().until(() -> current("queue describe workers").get("acked").getAsLong() > target);
   }
 
   private static long sum(JsonObject description, String field) {
@@ -169,17 +169,6 @@ class MixedVersionsIT {
 
   private JsonObject current(String command) {
     return JsonParser.parseString(run(command + " --output json")).getAsJsonObject();
-  }
-
-  /** Waits for a complete description. There is none at a moment when a leader changes. */
-  private JsonObject describe(String kind, String name) {
-    var result =
-        await()
-            .until(
-                () -> terminal().run(kind, "describe", name, "--output", "json"),
-                each -> !each.err().startsWith("millrace: incomplete:"));
-    assertThat(result.exitCode()).as("%s", result).isZero();
-    return JsonParser.parseString(result.out()).getAsJsonObject();
   }
 
   private String run(String command) {

@@ -60,16 +60,18 @@ public final class GroupCommand {
 
     @Override
     protected void run() throws InterruptedException {
-      // Only leaders report groups. A broker that leads nothing responds with an empty list.
-      var probe =
-          admin()
-              .describeCluster()
-              .thenCompose(all -> ClusterHealth.probe(admin(), ClusterHealth.brokersOf(all), null));
       GroupAdmin.Listing listing = await(admin().groups().list());
-      ClusterHealth health = await(probe);
-      List<String> errors = health.outage().map(List::of).orElse(listing.brokerErrors());
-      long down = health.brokers().stream().filter(b -> health.status(b.id()).isEmpty()).count();
-      boolean complete = health.outage().isEmpty() && errors.size() <= down;
+      List<String> errors = listing.brokerErrors();
+      boolean leaderMissing = false;
+      if (!errors.isEmpty()) {
+        // Only leaders report groups, so a stopped broker that leads nothing hides none.
+        var brokers = ClusterHealth.brokersOf(await(admin().describeCluster()));
+        ClusterHealth health = await(ClusterHealth.probe(admin(), brokers, null));
+        long down = brokers.stream().filter(b -> health.status(b.id()).isEmpty()).count();
+        leaderMissing = health.outage().isPresent() || errors.size() > down;
+        errors = health.outage().map(List::of).orElse(errors);
+      }
+      boolean complete = !leaderMissing;
       LongFunction<@Nullable Long> total = number -> complete || number > 0 ? number : null;
       var rows =
           Rows.of(

@@ -49,8 +49,11 @@ import java.util.Map;
 import java.util.TreeMap;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
+import java.util.concurrent.Executor;
+import java.util.concurrent.TimeUnit;
 import java.util.function.BiFunction;
 import java.util.function.Function;
+import java.util.function.Predicate;
 
 /**
  * Implements {@link GroupAdmin}. The coordinator knows a group's members and each partition leader
@@ -64,6 +67,10 @@ public final class GroupAdminImpl implements GroupAdmin {
           .thenComparing(
               OffsetFetchResult::getTopicId, ByteString.unsignedLexicographicalComparator())
           .thenComparingInt(OffsetFetchResult::getPartition);
+
+  /** Delays the next round of requests while a leader changes. It also runs after a close. */
+  private static final Executor PAUSE =
+      CompletableFuture.delayedExecutor(50, TimeUnit.MILLISECONDS, Runnable::run);
 
   /** The results from all brokers that responded, and a message for each that did not. */
   private record Responses<T>(List<T> results, List<String> errors) {}
@@ -83,17 +90,28 @@ public final class GroupAdminImpl implements GroupAdmin {
             Api.GROUP_LIST,
             context.newDeadline(),
             ctx -> GroupListRequest.newBuilder().setContext(ctx).build(),
-            GroupListResponse::getGroupsList);
+            List::of,
+            GroupAdminImpl::lacksLeader);
     return context.callbacks().deliver(listings.thenApply(GroupAdminImpl::listing));
   }
 
-  private static Listing listing(Responses<GroupListing> responses) {
+  private static boolean lacksLeader(List<GroupListResponse> responses) {
+    return responses.stream().anyMatch(GroupListResponse::getLeaderMissing)
+        || responses.stream().noneMatch(GroupListResponse::getCoordinator);
+  }
+
+  private static Listing listing(Responses<GroupListResponse> responses) {
     Map<String, List<GroupListing>> byName = new TreeMap<>();
-    for (GroupListing part : responses.results()) {
-      byName.computeIfAbsent(part.getGroup(), name -> new ArrayList<>()).add(part);
+    for (GroupListResponse response : responses.results()) {
+      for (GroupListing part : response.getGroupsList()) {
+        byName.computeIfAbsent(part.getGroup(), name -> new ArrayList<>()).add(part);
+      }
     }
-    return new Listing(
-        byName.values().stream().map(Conversions::group).toList(), responses.errors());
+    List<String> errors =
+        responses.errors().isEmpty() && lacksLeader(responses.results())
+            ? List.of("a partition or the metadata has no leader; see `cluster status`")
+            : responses.errors();
+    return new Listing(byName.values().stream().map(Conversions::group).toList(), errors);
   }
 
   @Override
@@ -316,7 +334,8 @@ public final class GroupAdminImpl implements GroupAdmin {
         Api.OFFSET_FETCH,
         deadline,
         ctx -> OffsetFetchRequest.newBuilder().setContext(ctx).setGroup(group).build(),
-        OffsetFetchResponse::getResultsList);
+        OffsetFetchResponse::getResultsList,
+        results -> results.stream().anyMatch(OffsetFetchResult::hasError));
   }
 
   CompletableFuture<ClusterDescription> describeCluster(Deadline deadline) {
@@ -325,8 +344,34 @@ public final class GroupAdminImpl implements GroupAdmin {
         Api.METADATA, deadline, ctx -> request.setContext(ctx).build(), Conversions::cluster);
   }
 
-  /** Sends a request to every broker once. Fails on a permanent error or if none responds. */
+  /**
+   * Sends a request to every broker, and repeats that while a leader changes. A stopped broker is
+   * reported at once. The wait ends after a fifth of the timeout, so that a partition that stays
+   * without a leader does not withhold the results of the others for long.
+   */
   private <R extends Message, T> CompletableFuture<Responses<T>> toAllBrokers(
+      Api<R> api,
+      Deadline deadline,
+      RequestDriver.Request request,
+      Function<R, List<T>> results,
+      Predicate<List<T>> lacksLeader) {
+    var wait = new Deadline(deadline.startNanos(), deadline.timeoutMillis() / 5);
+    return toAllBrokersOnce(api, deadline, request, results)
+        .thenCompose(
+            round -> {
+              if (!round.errors().isEmpty()
+                  || !lacksLeader.test(round.results())
+                  || wait.remainingMillis() == 0) {
+                return CompletableFuture.completedFuture(round);
+              }
+              return CompletableFuture.completedFuture(round)
+                  .thenComposeAsync(
+                      stale -> toAllBrokers(api, deadline, request, results, lacksLeader), PAUSE);
+            });
+  }
+
+  /** Sends a request to every broker once. Fails on a permanent error or if none responds. */
+  private <R extends Message, T> CompletableFuture<Responses<T>> toAllBrokersOnce(
       Api<R> api, Deadline deadline, RequestDriver.Request request, Function<R, List<T>> results) {
     return describeCluster(deadline)
         .thenCompose(
