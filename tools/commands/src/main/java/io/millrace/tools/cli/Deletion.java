@@ -89,6 +89,7 @@ public final class Deletion {
       LongSupplier nanoTime)
       throws InterruptedException {
     var rows = Rows.of("name", "deleted", "error");
+    Progress progress = context.progress();
     Duration slowAfter = timeout.dividedBy(10);
     int failures = 0;
     int window = 1;
@@ -111,12 +112,12 @@ public final class Deletion {
         failures++;
       }
       window = slow ? Math.max(1, window - 1) : Math.min(MAX_IN_FLIGHT, window + 1);
-      if (context.progress().due()) {
-        context.progress().show("deleted %d of %d", done + 1 - failures, names.size());
+      if (progress.due()) {
+        progress.show("deleted %d of %d", done + 1 - failures, names.size());
       }
     }
 
-    context.progress().clear();
+    progress.clear();
     context.output().rows(rows);
     if (failures > 0) {
       throw new CommandException("%d deletions failed; repeating the command is safe", failures);
