@@ -1,5 +1,6 @@
 package io.millrace.broker.api;
 
+import static java.nio.charset.StandardCharsets.UTF_8;
 import static java.util.Objects.requireNonNull;
 
 import io.millrace.broker.cluster.Deadlines;
@@ -36,6 +37,7 @@ import io.millrace.protocol.message.CommitPartition;
 import io.millrace.protocol.message.CommitRequest;
 import io.millrace.protocol.message.CommitResponse;
 import io.millrace.protocol.message.CommitResult;
+import io.millrace.protocol.message.Coverage;
 import io.millrace.protocol.message.ErrorInfo;
 import io.millrace.protocol.message.GroupDescribeRequest;
 import io.millrace.protocol.message.GroupEraseRequest;
@@ -131,7 +133,6 @@ public record GroupApis(
 
   /** Merges the coordinator's groups (null on other brokers) with those of local leaders. */
   private GroupListResponse listWithLag(@Nullable List<GroupListing> coordinated) {
-    boolean leaderMissing = !leaders.withoutLeader(metadata.state()).isEmpty();
     Map<String, GroupListing.Builder> groups = new TreeMap<>();
     if (coordinated != null) {
       for (GroupListing group : coordinated) {
@@ -140,19 +141,26 @@ public record GroupApis(
         groups.put(group.getGroup(), listing);
       }
     }
+    List<Partition> covered = new ArrayList<>();
     for (Partition partition : ledPartitions()) {
       Set<String> names =
           metadata.state().groupsStartingIn(partition.id().topicId(), partition.id().partition());
       names.addAll(partition.groups().names());
+      boolean readAll = true;
       for (String name : names) {
         var empty = GroupListing.newBuilder().setGroup(name).setRetentionLeftMillis(NEVER);
-        addLag(groups.computeIfAbsent(name, absent -> empty), readOffsets(name, partition, 0));
+        OffsetFetchResult offsets = readOffsets(name, partition, 0);
+        addLag(groups.computeIfAbsent(name, absent -> empty), offsets);
+        readAll &= !offsets.hasError();
+      }
+      if (readAll) {
+        covered.add(partition);
       }
     }
     GroupListResponse.Builder response =
         GroupListResponse.newBuilder().setBrokerId(brokerId).setCoordinator(coordinated != null);
     groups.values().forEach(response::addGroups);
-    return response.setLeaderMissing(leaderMissing).build();
+    return response.setCoverage(coverage(covered)).build();
   }
 
   private static void addLag(GroupListing.Builder group, OffsetFetchResult offsets) {
@@ -360,9 +368,10 @@ public record GroupApis(
   /** Reads one group's offsets in partitions that this broker leads. */
   public CompletableFuture<OffsetFetchResponse> fetchOffsets(OffsetFetchRequest header) {
     String group = header.getGroup();
-    return CompletableFuture.supplyAsync(() -> select(group, header.getPartitionsList()), readers)
+    OffsetFetchResponse.Builder response = OffsetFetchResponse.newBuilder();
+    return CompletableFuture.supplyAsync(() -> select(header, response), readers)
         .thenCompose(items -> Futures.inOrder(items.stream().map(this::confirmLeader).toList()))
-        .thenApplyAsync(leaders -> offsetsOfGroup(group, leaders), readers);
+        .thenApplyAsync(leaders -> offsetsOfGroup(group, leaders, response), readers);
   }
 
   /** A requested partition, with a failure unless a majority has confirmed its local leader. */
@@ -377,8 +386,8 @@ public record GroupApis(
     return partition.confirmLeader().thenApply(status -> new Leader(item, partition, status));
   }
 
-  private OffsetFetchResponse offsetsOfGroup(String group, List<Leader> leaders) {
-    OffsetFetchResponse.Builder response = OffsetFetchResponse.newBuilder();
+  private OffsetFetchResponse offsetsOfGroup(
+      String group, List<Leader> leaders, OffsetFetchResponse.Builder response) {
     for (Leader leader : leaders) {
       response.addResults(
           leader.status() instanceof Failure error
@@ -454,11 +463,12 @@ public record GroupApis(
   /**
    * Returns the requested partitions. An empty request selects the partitions led here that know
    * the group, or that it has yet to start. It also selects local partitions without a leader, so
-   * that they report an error instead of being silently skipped.
+   * that they report an error instead of being silently skipped, and sets the response's coverage.
    */
-  private List<OffsetFetchPartition> select(String group, List<OffsetFetchPartition> requested) {
-    if (!requested.isEmpty()) {
-      return requested;
+  private List<OffsetFetchPartition> select(
+      OffsetFetchRequest header, OffsetFetchResponse.Builder response) {
+    if (header.getPartitionsCount() > 0) {
+      return header.getPartitionsList();
     }
     if (!caughtUp.getAsBoolean()) {
       throw new RejectedException(ErrorCode.NOT_READY, "The broker is loading metadata");
@@ -467,8 +477,10 @@ public record GroupApis(
     for (var key : leaders.withoutLeader(metadata.state())) {
       selected.add(toWire(key.topicId(), key.partition()));
     }
-    for (Partition partition : ledPartitions()) {
-      if (partition.groups().knows(group) || willStart(group, partition)) {
+    List<Partition> led = ledPartitions();
+    response.setCoverage(coverage(led));
+    for (Partition partition : led) {
+      if (partition.groups().knows(header.getGroup()) || willStart(header.getGroup(), partition)) {
         selected.add(toWire(partition.id().topicId(), partition.id().partition()));
       }
     }
@@ -477,6 +489,24 @@ public record GroupApis(
 
   private List<Partition> ledPartitions() {
     return partitions.all().stream().filter(partition -> partition.leaderTerm() != 0).toList();
+  }
+
+  private Coverage coverage(List<Partition> led) {
+    long all = 0;
+    for (TopicEntry topic : metadata.state().topics()) {
+      for (int partition = 0; partition < topic.partitions().size(); partition++) {
+        all += hash(topic.id(), partition);
+      }
+    }
+    long ledHere =
+        led.stream().mapToLong(each -> hash(each.id().topicId(), each.id().partition())).sum();
+    return Coverage.newBuilder().setLed(ledHere).setAll(all).build();
+  }
+
+  /** Hashes a partition in the same way on all brokers. Sums of these rarely collide. */
+  private static long hash(UUID topicId, int partition) {
+    return UUID.nameUUIDFromBytes((topicId + "/" + partition).getBytes(UTF_8))
+        .getMostSignificantBits();
   }
 
   private static OffsetFetchPartition toWire(UUID topicId, int partition) {

@@ -5,6 +5,7 @@ import static org.awaitility.Awaitility.await;
 
 import com.fasterxml.jackson.databind.JsonNode;
 import com.fasterxml.jackson.databind.ObjectMapper;
+import io.millrace.client.admin.GroupAdmin;
 import io.millrace.client.admin.QueueSpec;
 import io.millrace.client.admin.TopicChange;
 import io.millrace.client.admin.TopicSpec;
@@ -19,6 +20,7 @@ import java.io.IOException;
 import java.net.URI;
 import java.nio.file.Path;
 import java.util.Map;
+import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Semaphore;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
@@ -76,6 +78,28 @@ class GroupListIT {
       client.admin().alterTopic("orders", TopicChange.builder().partitions(4).build()).join();
       client.producer().send(ProducerRecord.of("orders", 3, null, new byte[1])).join();
       assertThat(list(cluster).out()).startsWith("billing\tempty\t0\t4\t1\t");
+    }
+  }
+
+  @Test
+  void partitionCountsOnceWhileItsLeaderMoves() throws Exception {
+    try (var cluster = ClusterFixture.builder().brokers(3).topic("orders", 1).start()) {
+      var orders = new TopicPartition("orders", 0);
+      var groups = cluster.client().admin().groups();
+      groups.reset("billing", Map.of(orders, 0L), false).join();
+      for (int move = 0; move < 100; move++) {
+        int target = move % 3 + 1;
+        var moved = CompletableFuture.runAsync(() -> cluster.moveLeader("orders", 0, target));
+        do {
+          var description = groups.describe("billing");
+          var listing = groups.list().join();
+          assertThat(listing.brokerErrors()).isEmpty();
+          assertThat(listing.groups()).extracting(GroupAdmin.Group::partitions).containsExactly(1);
+          assertThat(description.join().errors()).isEmpty();
+          assertThat(description.join().partitions()).containsOnlyKeys(orders);
+        } while (!moved.isDone());
+        moved.join();
+      }
     }
   }
 

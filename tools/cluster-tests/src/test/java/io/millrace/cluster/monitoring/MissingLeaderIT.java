@@ -66,7 +66,10 @@ class MissingLeaderIT {
     var listing = cluster.client().admin().groups().list();
     var description = cluster.client().admin().groups().describe("billing");
 
-    assertThat(listing.join().brokerErrors()).singleElement().asString().contains("has no leader");
+    assertThat(listing.join().brokerErrors())
+        .singleElement()
+        .asString()
+        .contains("no steady leader");
     assertThat(description.join().errors()).singleElement().asString().startsWith("orders-0");
   }
 

@@ -8,11 +8,11 @@ import io.millrace.client.admin.ClusterDescription;
 import io.millrace.client.admin.CommittedOffset;
 import io.millrace.client.admin.GroupAdmin;
 import io.millrace.client.internal.ClientContext;
+import io.millrace.client.internal.admin.LeaderSurvey.Responses;
 import io.millrace.client.internal.metadata.GroupFormats;
 import io.millrace.client.internal.metadata.PartitionCall;
 import io.millrace.client.internal.metadata.RequestDriver;
 import io.millrace.client.internal.network.Api;
-import io.millrace.client.internal.network.BrokerAddress;
 import io.millrace.client.internal.util.Checks;
 import io.millrace.client.internal.util.Deadline;
 import io.millrace.client.internal.util.Futures;
@@ -49,11 +49,8 @@ import java.util.Map;
 import java.util.TreeMap;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
-import java.util.concurrent.Executor;
-import java.util.concurrent.TimeUnit;
 import java.util.function.BiFunction;
 import java.util.function.Function;
-import java.util.function.Predicate;
 
 /**
  * Implements {@link GroupAdmin}. The coordinator knows a group's members and each partition leader
@@ -68,13 +65,6 @@ public final class GroupAdminImpl implements GroupAdmin {
               OffsetFetchResult::getTopicId, ByteString.unsignedLexicographicalComparator())
           .thenComparingInt(OffsetFetchResult::getPartition);
 
-  /** Delays the next round of requests while a leader changes. It also runs after a close. */
-  private static final Executor PAUSE =
-      CompletableFuture.delayedExecutor(50, TimeUnit.MILLISECONDS, Runnable::run);
-
-  /** The results from all brokers that responded, and a message for each that did not. */
-  private record Responses<T>(List<T> results, List<String> errors) {}
-
   private final ClientContext context;
   private final RequestDriver requests;
 
@@ -85,19 +75,20 @@ public final class GroupAdminImpl implements GroupAdmin {
 
   @Override
   public CompletableFuture<Listing> list() {
-    var listings =
-        toAllBrokers(
+    Deadline deadline = context.newDeadline();
+    var survey =
+        new LeaderSurvey<>(
+            requests,
+            () -> describeCluster(deadline),
             Api.GROUP_LIST,
-            context.newDeadline(),
             ctx -> GroupListRequest.newBuilder().setContext(ctx).build(),
-            List::of,
-            GroupAdminImpl::lacksLeader);
-    return context.callbacks().deliver(listings.thenApply(GroupAdminImpl::listing));
+            GroupAdminImpl::isCompleteListing);
+    return context.callbacks().deliver(survey.run(deadline).thenApply(GroupAdminImpl::listing));
   }
 
-  private static boolean lacksLeader(List<GroupListResponse> responses) {
-    return responses.stream().anyMatch(GroupListResponse::getLeaderMissing)
-        || responses.stream().noneMatch(GroupListResponse::getCoordinator);
+  private static boolean isCompleteListing(List<GroupListResponse> responses) {
+    return responses.stream().anyMatch(GroupListResponse::getCoordinator)
+        && LeaderSurvey.coversAll(responses, GroupListResponse::getCoverage);
   }
 
   private static Listing listing(Responses<GroupListResponse> responses) {
@@ -107,11 +98,8 @@ public final class GroupAdminImpl implements GroupAdmin {
         byName.computeIfAbsent(part.getGroup(), name -> new ArrayList<>()).add(part);
       }
     }
-    List<String> errors =
-        responses.errors().isEmpty() && lacksLeader(responses.results())
-            ? List.of("a partition or the metadata has no leader; see `cluster status`")
-            : responses.errors();
-    return new Listing(byName.values().stream().map(Conversions::group).toList(), errors);
+    return new Listing(
+        byName.values().stream().map(Conversions::group).toList(), responses.errorsOrGap());
   }
 
   @Override
@@ -137,11 +125,13 @@ public final class GroupAdminImpl implements GroupAdmin {
   }
 
   private static GroupDetails merge(
-      String group, GroupDescribeResponse membership, Responses<OffsetFetchResult> offsets) {
+      String group, GroupDescribeResponse membership, Responses<OffsetFetchResponse> offsets) {
     // Replicas that know of no leader report an error. A leader's result takes precedence.
     Map<OffsetFetchResult, OffsetFetchResult> partitions = new TreeMap<>(BY_PARTITION);
-    for (OffsetFetchResult result : offsets.results()) {
-      partitions.merge(result, result, (first, second) -> first.hasError() ? second : first);
+    for (OffsetFetchResponse response : offsets.results()) {
+      for (OffsetFetchResult result : response.getResultsList()) {
+        partitions.merge(result, result, (first, second) -> first.hasError() ? second : first);
+      }
     }
     if (membership == null && partitions.values().stream().noneMatch(GroupAdminImpl::hasState)) {
       throw new MillraceException(ErrorCode.UNKNOWN_GROUP, "group " + group + " does not exist");
@@ -149,7 +139,9 @@ public final class GroupAdminImpl implements GroupAdmin {
     if (membership != null && membership.getKafka()) {
       membership.getMembersList().forEach(member -> setHolder(member, partitions));
     }
-    return new GroupDetails(group, membership, List.copyOf(partitions.values()), offsets.errors());
+    boolean partitionFailed = partitions.values().stream().anyMatch(OffsetFetchResult::hasError);
+    List<String> errors = partitionFailed ? offsets.errors() : offsets.errorsOrGap();
+    return new GroupDetails(group, membership, List.copyOf(partitions.values()), errors);
   }
 
   /** Kafka clients make no claims, so only the coordinator knows which partitions they hold. */
@@ -328,81 +320,26 @@ public final class GroupAdminImpl implements GroupAdmin {
     return OffsetFetchPartition.newBuilder().setTopicId(id).setPartition(tp.partition()).build();
   }
 
-  private CompletableFuture<Responses<OffsetFetchResult>> allOffsets(
+  private CompletableFuture<Responses<OffsetFetchResponse>> allOffsets(
       String group, Deadline deadline) {
-    return toAllBrokers(
-        Api.OFFSET_FETCH,
-        deadline,
-        ctx -> OffsetFetchRequest.newBuilder().setContext(ctx).setGroup(group).build(),
-        OffsetFetchResponse::getResultsList,
-        results -> results.stream().anyMatch(OffsetFetchResult::hasError));
+    var survey =
+        new LeaderSurvey<>(
+            requests,
+            () -> describeCluster(deadline),
+            Api.OFFSET_FETCH,
+            ctx -> OffsetFetchRequest.newBuilder().setContext(ctx).setGroup(group).build(),
+            GroupAdminImpl::hasAllOffsets);
+    return survey.run(deadline);
+  }
+
+  private static boolean hasAllOffsets(List<OffsetFetchResponse> responses) {
+    return responses.stream().allMatch(response -> firstError(response).getCode() == 0)
+        && LeaderSurvey.coversAll(responses, OffsetFetchResponse::getCoverage);
   }
 
   CompletableFuture<ClusterDescription> describeCluster(Deadline deadline) {
     var request = MetadataRequest.newBuilder().setBrokersOnly(true);
     return requests.toAnyBroker(
         Api.METADATA, deadline, ctx -> request.setContext(ctx).build(), Conversions::cluster);
-  }
-
-  /**
-   * Sends a request to every broker, and repeats that while a leader changes. A stopped broker is
-   * reported at once. The wait ends after a fifth of the timeout, so that a partition that stays
-   * without a leader does not withhold the results of the others for long.
-   */
-  private <R extends Message, T> CompletableFuture<Responses<T>> toAllBrokers(
-      Api<R> api,
-      Deadline deadline,
-      RequestDriver.Request request,
-      Function<R, List<T>> results,
-      Predicate<List<T>> lacksLeader) {
-    var wait = new Deadline(deadline.startNanos(), deadline.timeoutMillis() / 5);
-    return toAllBrokersOnce(api, deadline, request, results)
-        .thenCompose(
-            round -> {
-              if (!round.errors().isEmpty()
-                  || !lacksLeader.test(round.results())
-                  || wait.remainingMillis() == 0) {
-                return CompletableFuture.completedFuture(round);
-              }
-              return CompletableFuture.completedFuture(round)
-                  .thenComposeAsync(
-                      stale -> toAllBrokers(api, deadline, request, results, lacksLeader), PAUSE);
-            });
-  }
-
-  /** Sends a request to every broker once. Fails on a permanent error or if none responds. */
-  private <R extends Message, T> CompletableFuture<Responses<T>> toAllBrokersOnce(
-      Api<R> api, Deadline deadline, RequestDriver.Request request, Function<R, List<T>> results) {
-    return describeCluster(deadline)
-        .thenCompose(
-            cluster -> {
-              Map<Integer, CompletableFuture<List<T>>> calls = new TreeMap<>();
-              for (ClusterDescription.Broker broker : cluster.brokers()) {
-                BrokerAddress address = new BrokerAddress(broker.host(), broker.port());
-                var response = requests.toBroker(broker.id(), address, api, deadline, request);
-                calls.put(broker.id(), response.thenApply(results));
-              }
-              return Futures.all(calls).handle((all, failure) -> collect(calls));
-            });
-  }
-
-  private static <T> Responses<T> collect(Map<Integer, CompletableFuture<List<T>>> completed) {
-    List<T> results = new ArrayList<>();
-    List<String> errors = new ArrayList<>();
-    for (var call : completed.entrySet()) {
-      try {
-        results.addAll(call.getValue().join());
-      } catch (CompletionException e) {
-        if (e.getCause() instanceof MillraceException error && RequestDriver.isPermanent(error)) {
-          throw error;
-        }
-
-        errors.add("broker " + call.getKey() + ": " + requireNonNull(e.getCause()).getMessage());
-      }
-    }
-    if (!errors.isEmpty() && errors.size() == completed.size()) {
-      throw new MillraceException(ErrorCode.UNREACHABLE, String.join("; ", errors));
-    }
-    return new Responses<>(results, List.copyOf(errors));
   }
 }
