@@ -160,7 +160,8 @@ public record GroupApis(
     GroupListResponse.Builder response =
         GroupListResponse.newBuilder().setBrokerId(brokerId).setCoordinator(coordinated != null);
     groups.values().forEach(response::addGroups);
-    return response.setCoverage(coverage(covered)).build();
+    // A group's totals include the topics that the caller cannot see.
+    return response.setCoverage(coverage(covered, Scope.ALL)).build();
   }
 
   private static void addLag(GroupListing.Builder group, OffsetFetchResult offsets) {
@@ -352,7 +353,7 @@ public record GroupApis(
     if (!header.getGroup().isEmpty()) {
       check(header.getGroup(), header.getPartitionsCount());
       RequestLimits.checkDistinct(header.getPartitionsList(), item -> item);
-      responder.respondWhenDone(fetchOffsets(header));
+      responder.respondWhenDone(fetchOffsets(header, request.scope()));
     } else if (header.getPartitionsCount() == 1) {
       Scope scope = request.scope();
       responder.respondWhenDone(
@@ -367,9 +368,14 @@ public record GroupApis(
 
   /** Reads one group's offsets in partitions that this broker leads. */
   public CompletableFuture<OffsetFetchResponse> fetchOffsets(OffsetFetchRequest header) {
+    return fetchOffsets(header, Scope.ALL);
+  }
+
+  private CompletableFuture<OffsetFetchResponse> fetchOffsets(
+      OffsetFetchRequest header, Scope scope) {
     String group = header.getGroup();
     OffsetFetchResponse.Builder response = OffsetFetchResponse.newBuilder();
-    return CompletableFuture.supplyAsync(() -> select(header, response), readers)
+    return CompletableFuture.supplyAsync(() -> select(header, scope, response), readers)
         .thenCompose(items -> Futures.inOrder(items.stream().map(this::confirmLeader).toList()))
         .thenApplyAsync(leaders -> offsetsOfGroup(group, leaders, response), readers);
   }
@@ -466,7 +472,7 @@ public record GroupApis(
    * that they report an error instead of being silently skipped, and sets the response's coverage.
    */
   private List<OffsetFetchPartition> select(
-      OffsetFetchRequest header, OffsetFetchResponse.Builder response) {
+      OffsetFetchRequest header, Scope scope, OffsetFetchResponse.Builder response) {
     if (header.getPartitionsCount() > 0) {
       return header.getPartitionsList();
     }
@@ -478,7 +484,7 @@ public record GroupApis(
       selected.add(toWire(key.topicId(), key.partition()));
     }
     List<Partition> led = ledPartitions();
-    response.setCoverage(coverage(led));
+    response.setCoverage(coverage(led, scope));
     for (Partition partition : led) {
       if (partition.groups().knows(header.getGroup()) || willStart(header.getGroup(), partition)) {
         selected.add(toWire(partition.id().topicId(), partition.id().partition()));
@@ -491,15 +497,20 @@ public record GroupApis(
     return partitions.all().stream().filter(partition -> partition.leaderTerm() != 0).toList();
   }
 
-  private Coverage coverage(List<Partition> led) {
+  private Coverage coverage(List<Partition> led, Scope scope) {
     long all = 0;
     for (TopicEntry topic : metadata.state().topics()) {
-      for (int partition = 0; partition < topic.partitions().size(); partition++) {
+      int visible = scope.canSeeTopic(topic.name()) ? topic.partitions().size() : 0;
+      for (int partition = 0; partition < visible; partition++) {
         all += hash(topic.id(), partition);
       }
     }
     long ledHere =
-        led.stream().mapToLong(each -> hash(each.id().topicId(), each.id().partition())).sum();
+        led.stream()
+            .map(Partition::id)
+            .filter(id -> scope.canSeeTopic(id.topicName()))
+            .mapToLong(id -> hash(id.topicId(), id.partition()))
+            .sum();
     return Coverage.newBuilder().setLed(ledHere).setAll(all).build();
   }
 
