@@ -109,6 +109,20 @@ class DestructiveCommandsIT {
         Offsets.list(cluster.client(), ORDERS, OffsetSpec.latest()));
   }
 
+  @Test
+  void prefixDeletesADeadLetterTopicOnlyWithItsQueue() {
+    succeed("topic create jobs --partitions 1");
+    succeed("queue create runner --topic jobs");
+    cluster.client().producer().send(ProducerRecord.of("jobs", new byte[1])).join();
+
+    Finished rejected = run("topic delete --prefix job");
+    assertThat(admin.listTopics().join()).contains("jobs", "jobs.runner.dlq");
+    assertThat(rejected.err()).contains("2 deletions failed");
+
+    succeed("topic delete --prefix job --force");
+    await().until(() -> admin.listTopics().join(), all -> !all.contains("jobs.runner.dlq"));
+  }
+
   @ParameterizedTest
   @CsvSource({
     "topic delete orders --force, orders|records|30|-",

@@ -2,6 +2,7 @@ package io.millrace.tools.cli;
 
 import io.millrace.common.MillraceException;
 import io.millrace.inspect.Calls;
+import io.millrace.inspect.Formats;
 import io.millrace.tools.cli.Output.Rows;
 import java.time.Duration;
 import java.util.ArrayDeque;
@@ -120,7 +121,8 @@ public final class Deletion {
     progress.clear();
     context.output().rows(rows);
     if (failures > 0) {
-      throw new CommandException("%d deletions failed; repeating the command is safe", failures);
+      throw new CommandException(
+          "%s failed; repeating the command is safe", Formats.count(failures, "deletion"));
     }
   }
 }

@@ -15,6 +15,7 @@ import io.millrace.tools.cli.Output.Rows;
 import io.millrace.tools.cli.Plan;
 import io.millrace.tools.queue.QueueCommand;
 import java.util.ArrayList;
+import java.util.HashMap;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
@@ -132,7 +133,7 @@ public final class TopicCommand {
       if (deletion.isByPrefix()) {
         List<String> topics = deletion.matching(await(admin().listTopics()).stream());
         if (!dryRun.stops(context, plan(topics))) {
-          Deletion.deleteAll(context, requestTimeout(), topics, topic -> delete(admin(), topic));
+          deleteAll(topics);
         }
         return;
       }
@@ -153,6 +154,32 @@ public final class TopicCommand {
       if (!left.isEmpty()) {
         progress().step("Its dead-letter topics were kept: " + String.join(", ", left));
       }
+    }
+
+    /**
+     * Deletes sorted topics. A queue's dead-letter topic sorts after the queue's topic, and stays
+     * if that one does, because the queue still needs it.
+     */
+    private void deleteAll(List<String> topics) throws InterruptedException {
+      Admin admin = admin();
+      Map<String, String> sourceOfDeadLetters = new HashMap<>();
+      for (QueueSpec queue : await(admin.queues().list())) {
+        sourceOfDeadLetters.put(queue.deadLetterTopic(), queue.topic());
+      }
+      Map<String, CompletableFuture<Void>> started = new HashMap<>();
+      Deletion.deleteAll(
+          context,
+          requestTimeout(),
+          topics,
+          topic -> {
+            var source = started.get(sourceOfDeadLetters.get(topic));
+            var deleted =
+                source == null
+                    ? delete(admin, topic)
+                    : source.thenCompose(gone -> delete(admin, topic));
+            started.put(topic, deleted);
+            return deleted;
+          });
     }
 
     private Plan plan(List<String> topics) throws InterruptedException {

@@ -5,6 +5,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.millrace.common.ErrorCode;
 import io.millrace.common.MillraceException;
+import io.millrace.inspect.Formats;
 import java.io.ByteArrayOutputStream;
 import java.io.InputStream;
 import java.io.OutputStream;
@@ -82,7 +83,7 @@ class DeletionTest {
         name -> respondAfter(name % every == 0 ? Duration.ofDays(1) : Duration.ofMillis(5));
 
     assertThatThrownBy(() -> deleteAll(delete))
-        .hasMessageStartingWith(NAMES / every + " deletions failed");
+        .hasMessageStartingWith(Formats.count(NAMES / every) + " deletions failed");
     assertThat(now).isLessThan(TIMEOUT.multipliedBy(25));
   }
 
