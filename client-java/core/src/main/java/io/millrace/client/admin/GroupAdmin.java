@@ -26,7 +26,10 @@ public interface GroupAdmin {
   /** Lists all groups, sorted by name. */
   CompletableFuture<Listing> list();
 
-  /** Returns a group's members, offsets and lag, or fails with the code UNKNOWN_GROUP. */
+  /**
+   * Returns a group's members, offsets and lag, or fails with the code UNKNOWN_GROUP. While a
+   * partition cannot be read, any group may have offsets there, so the result has errors instead.
+   */
   CompletableFuture<Description> describe(String group);
 
   /**

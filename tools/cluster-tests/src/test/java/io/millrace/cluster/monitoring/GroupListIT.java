@@ -1,6 +1,7 @@
 package io.millrace.cluster.monitoring;
 
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
 
 import com.fasterxml.jackson.databind.JsonNode;
@@ -12,6 +13,7 @@ import io.millrace.client.admin.TopicSpec;
 import io.millrace.client.consumer.ConsumerConfig;
 import io.millrace.client.producer.ProducerRecord;
 import io.millrace.cluster.replication.SteadyLoad;
+import io.millrace.common.DeadLetterNames;
 import io.millrace.common.TopicPartition;
 import io.millrace.embedded.ClusterFixture;
 import io.millrace.tools.TestTerminal;
@@ -19,6 +21,7 @@ import io.millrace.tools.cli.ExitCodes;
 import java.io.IOException;
 import java.net.URI;
 import java.nio.file.Path;
+import java.util.List;
 import java.util.Map;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Semaphore;
@@ -139,6 +142,33 @@ class GroupListIT {
         "queue", "list", "--output=plain", "--request-timeout=2s", "-b", cluster.bootstrapServers()
       };
       await().until(() -> new TestTerminal(home).run(queues).out().contains("orders\t-\t-\t"));
+    }
+  }
+
+  @Test
+  void groupWithOffsetsOnlyOnAStoppedBrokerIsNotCalledMissing() throws Exception {
+    String group = DeadLetterNames.PROGRESS_GROUP; // The coordinator does not know this one.
+    try (var cluster = ClusterFixture.builder().brokers(3).start()) {
+      var admin = cluster.client().admin();
+      admin.createTopic(TopicSpec.of("letters", 1, 1)).join();
+      cluster.client().producer().send(ProducerRecord.of("letters", new byte[1])).join();
+      admin.markProcessed(group, new TopicPartition("letters", 0), 1, List.of()).join();
+      cluster.kill(cluster.leaderOf("letters", 0));
+      cluster.awaitMetadataLeader();
+
+      assertThat(admin.groups().describe(group).join().errors()).isNotEmpty();
+    }
+  }
+
+  @Test
+  void misspelledGroupIsMissingWhileAStoppedBrokerLeadsNothing() throws Exception {
+    try (var cluster = ClusterFixture.builder().brokers(3).topic("orders", 1).start()) {
+      var groups = cluster.client().admin().groups();
+      cluster.kill(cluster.leaderOf("orders", 0) % 3 + 1);
+      cluster.awaitMetadataLeader();
+
+      assertThatThrownBy(() -> groups.describe("biling").join())
+          .hasMessageContaining("group biling does not exist");
     }
   }
 

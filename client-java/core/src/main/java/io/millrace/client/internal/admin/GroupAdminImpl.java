@@ -133,7 +133,11 @@ public final class GroupAdminImpl implements GroupAdmin {
         partitions.merge(result, result, (first, second) -> first.hasError() ? second : first);
       }
     }
-    if (membership == null && partitions.values().stream().noneMatch(GroupAdminImpl::hasState)) {
+    // A group is missing only if all partitions were read. The coordinator does not know every
+    // group that has offsets, such as the one that marks handled dead letters.
+    if (membership == null
+        && offsets.isComplete()
+        && partitions.values().stream().noneMatch(GroupAdminImpl::hasState)) {
       throw new MillraceException(ErrorCode.UNKNOWN_GROUP, "group " + group + " does not exist");
     }
     if (membership != null && membership.getKafka()) {
@@ -160,7 +164,7 @@ public final class GroupAdminImpl implements GroupAdmin {
 
   /** Returns false for the bare fence epoch that a deleted group leaves in a partition. */
   private static boolean hasState(OffsetFetchResult result) {
-    return result.getCommitted() || !result.getHolder().isEmpty() || result.hasError();
+    return result.getCommitted() || !result.getHolder().isEmpty();
   }
 
   @Override

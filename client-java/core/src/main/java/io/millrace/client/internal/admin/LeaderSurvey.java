@@ -31,7 +31,7 @@ import java.util.function.Supplier;
  * partition that stays without a leader does not withhold the results of the others for long.
  *
  * @param cluster finds the current brokers
- * @param isComplete tests the responses of one round, in which all brokers have responded
+ * @param isComplete tests whether the responses of one round leave nothing out
  */
 record LeaderSurvey<R extends Message>(
     RequestDriver requests,
@@ -40,7 +40,10 @@ record LeaderSurvey<R extends Message>(
     RequestDriver.Request request,
     Predicate<List<R>> isComplete) {
 
-  /** Delays the next round. Unlike the client's timers, it also runs after a close. */
+  /**
+   * Delays the next round. That round also runs after the client is closed, and then fails the
+   * call. With one of the client's timers, which stop on close, the call would hang.
+   */
   private static final Executor PAUSE =
       CompletableFuture.delayedExecutor(50, TimeUnit.MILLISECONDS, Runnable::run);
 
@@ -48,17 +51,26 @@ record LeaderSurvey<R extends Message>(
    * The result of one round.
    *
    * @param errors a message for each broker that did not respond
-   * @param hasGap whether all brokers have responded, and the result is incomplete nonetheless
+   * @param isComplete whether nothing is left out. That is possible with errors too, because a
+   *     stopped broker may lead nothing.
    */
-  record Responses<R>(List<R> results, List<String> errors, boolean hasGap) {
+  record Responses<R>(List<R> results, List<String> errors, boolean isComplete) {
+    /** Returns whether all brokers have responded, and the result is incomplete nonetheless. */
+    boolean hasGap() {
+      return errors.isEmpty() && !isComplete;
+    }
+
     List<String> errorsOrGap() {
-      return hasGap
+      return hasGap()
           ? List.of("a partition or the metadata has no steady leader; see `cluster status`")
           : errors;
     }
   }
 
-  /** Returns the last round. Fails on a permanent error, or if no broker responds. */
+  /**
+   * Repeats until a round has no gap or the time is up, and returns that round. Fails on a
+   * permanent error, or if no broker responds.
+   */
   CompletableFuture<Responses<R>> run(Deadline deadline) {
     var repeats = new Deadline(deadline.startNanos(), deadline.timeoutMillis() / 5);
     return cluster
@@ -108,7 +120,6 @@ record LeaderSurvey<R extends Message>(
     if (!errors.isEmpty() && results.isEmpty()) {
       throw new MillraceException(ErrorCode.UNREACHABLE, String.join("; ", errors));
     }
-    boolean hasGap = errors.isEmpty() && !isComplete.test(results);
-    return new Responses<>(results, List.copyOf(errors), hasGap);
+    return new Responses<>(results, List.copyOf(errors), isComplete.test(results));
   }
 }
