@@ -26,6 +26,7 @@ import java.util.Map;
 import java.util.Set;
 import java.util.TreeMap;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.TimeUnit;
 import org.apache.kafka.common.Uuid;
 import org.apache.kafka.common.errors.MismatchedEndpointTypeException;
 import org.apache.kafka.common.errors.RetriableException;
@@ -57,12 +58,35 @@ public record ClusterApis(BrokerServices broker, TopicApis topics) {
   private static final int AUTO_CREATE_MILLIS = 3000;
   private static final byte BROKER_ENDPOINTS = 1;
 
+  /** For this long after its start, a broker lets Metadata requests wait until it has caught up. */
+  private static final int STARTUP_MILLIS = 10_000;
+
+  private static final int STARTUP_POLL_MILLIS = 20;
+
   /** A client would send epoch 0 back, and the first leader would reject that as outdated. */
   private static final int NO_EPOCH = -1;
 
   public void register(ApiTable apis) {
-    apis.add(ApiKeys.METADATA, 0, 12, this::metadata);
+    long startupEndMillis = broker.scheduler().nowMillis() + STARTUP_MILLIS;
+    apis.<MetadataRequestData>add(
+        ApiKeys.METADATA, 0, 12, request -> metadataAfterStartup(request, startupEndMillis));
     apis.add(ApiKeys.DESCRIBE_CLUSTER, 0, 1, this::describeCluster);
+  }
+
+  /**
+   * Delays a request while this broker starts. A disconnect would fail librdkafka's {@code
+   * rd_kafka_metadata}, and with it kcat, because that call never asks another broker.
+   */
+  private CompletableFuture<MetadataResponseData> metadataAfterStartup(
+      KafkaRequest<MetadataRequestData> request, long startupEndMillis) {
+    if (broker.isCaughtUp() || broker.scheduler().nowMillis() >= startupEndMillis) {
+      return metadata(request);
+    }
+    var eventLoop = request.connection().eventLoop();
+    return CompletableFuture.completedFuture(request)
+        .thenComposeAsync(
+            same -> metadataAfterStartup(same, startupEndMillis),
+            task -> eventLoop.schedule(task, STARTUP_POLL_MILLIS, TimeUnit.MILLISECONDS));
   }
 
   private CompletableFuture<MetadataResponseData> metadata(
