@@ -164,8 +164,10 @@ has_exited() { ! kill -0 "$1"; }
 # On a slow machine the backlog is larger and also shrinks more slowly, so only a standstill fails.
 await_results() {
   local count
-  while count=$(results | wc -l) && ((count < $1)); do
+  count=$(results | wc -l) # In the loop's condition, a failed read would end the wait silently.
+  while ((count < $1)); do
     eventually has_results $((count + 1))
+    count=$(results | wc -l)
   done
 }
 
