@@ -75,6 +75,8 @@ class MixedVersionsIT {
     Running load = released("load load --rate 200 --size 100 --output json");
     Running group = released("consume load --group readers --output json");
     Running queue = released("consume load --queue workers --workers 8 --output json");
+    // The group exists only once its consumer, which starts in the background, has joined.
+    await().untilAsserted(() -> current("group describe readers"));
     workWith(List.of());
 
     upgrade(1);
