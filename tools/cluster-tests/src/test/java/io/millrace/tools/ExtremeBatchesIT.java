@@ -266,9 +266,13 @@ class ExtremeBatchesIT {
     return admin.queues().describe(queue).join().counts();
   }
 
-  /** A busy broker may reject a request or let it time out, so failures are retried. */
+  /**
+   * Retries failures, because a busy broker may reject a request or let it time out. On a slow
+   * machine, that can last until the whole load has been worked off.
+   */
   private static ConditionFactory eventually() {
     return await()
+        .atMost(Duration.ofMinutes(15))
         .pollInterval(Duration.ofMillis(500))
         .ignoreExceptions()
         .failFast(ExtremeBatchesIT::assertNoBrokerHalted);
