@@ -349,7 +349,7 @@ final class BrokerConnection {
     if (channel != null
         && channel.isOpen()
         && liveness.isDead(request.timeoutMillis)
-        && !waitedBehindRestore(request)) {
+        && pending.values().stream().noneMatch(other -> keepsConnectionOpen(other, request))) {
       // Discard unsent bytes, which could otherwise arrive after the retried requests.
       channel.config().setOption(ChannelOption.SO_LINGER, 0);
       disconnect("no data received for " + request.timeoutMillis + " ms");
@@ -357,13 +357,17 @@ final class BrokerConnection {
   }
 
   /**
-   * Returns whether another request has timed out while a restore is uploading. The connection then
-   * stays open until the upload's own, longer timeout. Unlike a send, the upload is not retried, so
-   * one silent second during a metadata refresh would end the restore.
+   * Returns whether a waiting request keeps the connection open although another has timed out. A
+   * restore's upload and a change such as creating a topic are never retried, so half a second of
+   * silence during a metadata refresh would fail them. A change yields to the timeout of a write,
+   * whose unsent bytes must be discarded.
    */
-  private boolean waitedBehindRestore(PendingRequest<?> request) {
-    return request.api != Api.RESTORE
-        && pending.values().stream().anyMatch(other -> other.api == Api.RESTORE);
+  private static boolean keepsConnectionOpen(PendingRequest<?> waiting, PendingRequest<?> expired) {
+    if (waiting.api == Api.RESTORE) {
+      return expired.api != Api.RESTORE;
+    }
+    return waiting.api.effect() == Api.Effect.NON_IDEMPOTENT
+        && expired.api.effect() == Api.Effect.NONE;
   }
 
   private boolean isResponseArrivingSlowly() {

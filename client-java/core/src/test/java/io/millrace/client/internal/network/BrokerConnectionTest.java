@@ -14,6 +14,7 @@ import io.millrace.protocol.frame.ApiKind;
 import io.millrace.protocol.frame.Frames;
 import io.millrace.protocol.message.BackupRequest;
 import io.millrace.protocol.message.BareResponse;
+import io.millrace.protocol.message.CreateTopicRequest;
 import io.millrace.protocol.message.FetchRequest;
 import io.millrace.protocol.message.FetchResponse;
 import io.millrace.protocol.message.HelloResponse;
@@ -190,14 +191,37 @@ class BrokerConnectionTest {
   void requestThatTimesOutBehindARestoreDoesNotEndIt() {
     send(Api.RESTORE, RestoreRequest.getDefaultInstance(), "upload", 3_600_000);
     send(Api.METADATA, MetadataRequest.getDefaultInstance(), "refresh", 1_000);
+    awaitOutcomes(1);
+
+    assertThat(outcomes).containsExactly("refresh " + ErrorCode.REQUEST_TIMEOUT);
+  }
+
+  @Test
+  void readThatTimesOutDoesNotEndAChangeThatIsSentOnlyOnce() {
+    send(Api.CREATE_TOPIC, CreateTopicRequest.getDefaultInstance(), "create", 3_600_000);
+    send(Api.METADATA, MetadataRequest.getDefaultInstance(), "refresh", 1_000);
+    awaitOutcomes(1);
+
+    assertThat(channel.isOpen()).isTrue();
+    assertThat(outcomes).containsExactly("refresh " + ErrorCode.REQUEST_TIMEOUT);
+  }
+
+  @Test
+  void writeThatTimesOutClosesASilentConnectionUnderAChange() {
+    send(Api.CREATE_TOPIC, CreateTopicRequest.getDefaultInstance(), "create", 3_600_000);
+    send(Api.PRODUCE, ProduceRequest.getDefaultInstance(), "produce", 1_000);
+    awaitOutcomes(2);
+
+    assertThat(outcomes).contains("create " + ErrorCode.DISCONNECTED);
+  }
+
+  private void awaitOutcomes(int count) {
     await()
         .until(
             () -> {
               channel.runPendingTasks();
-              return !outcomes.isEmpty();
+              return outcomes.size() >= count;
             });
-
-    assertThat(outcomes).containsExactly("refresh " + ErrorCode.REQUEST_TIMEOUT);
   }
 
   @Test
