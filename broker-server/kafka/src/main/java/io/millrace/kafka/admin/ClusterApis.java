@@ -58,7 +58,10 @@ public record ClusterApis(BrokerServices broker, TopicApis topics) {
   private static final int AUTO_CREATE_MILLIS = 3000;
   private static final byte BROKER_ENDPOINTS = 1;
 
-  /** For this long after its start, a broker lets Metadata requests wait until it has caught up. */
+  /**
+   * For this long after its start, a broker lets Metadata requests wait until it has caught up with
+   * the cluster's metadata. If it is still behind afterwards, it closes the connection.
+   */
   private static final int STARTUP_MILLIS = 10_000;
 
   private static final int STARTUP_POLL_MILLIS = 20;

@@ -55,7 +55,10 @@ record LeaderSurvey<R extends Message>(
    *     stopped broker may lead nothing.
    */
   record Responses<R>(List<R> results, List<String> errors, boolean isComplete) {
-    /** Returns whether all brokers have responded, and the result is incomplete nonetheless. */
+    /**
+     * Returns whether all brokers have responded, and the result is incomplete nonetheless. That
+     * happens while a partition is between two leaders, for example.
+     */
     boolean hasGap() {
       return errors.isEmpty() && !isComplete;
     }

@@ -358,7 +358,7 @@ final class BrokerConnection {
 
   /**
    * Returns whether a waiting request keeps the connection open although another has timed out. A
-   * restore's upload and a change such as creating a topic are never retried, so half a second of
+   * restore's upload and a change such as creating a topic are never retried, so one second of
    * silence during a metadata refresh would fail them. A change yields to the timeout of a write,
    * whose unsent bytes must be discarded.
    */
