@@ -102,6 +102,18 @@ class BitFlipIT extends DiskFaultTestBase {
     flip(broker, segment, random.nextInt(footer));
   }
 
+  /** Flips a high bit in the term of a batch in the middle, which its checksum does not cover. */
+  private void raiseTermInLastSegment(int broker) {
+    List<Path> segments = segments(broker);
+    Path last = segments.get(segments.size() - 1);
+    ByteBuffer content = ByteBuffer.wrap(disks.get(broker).content(last));
+    int batch = 0;
+    while (batch < content.limit() / 2) {
+      batch += (int) BatchHeader.sizeInBytes(content, batch);
+    }
+    flip(broker, last, batch + BatchHeader.PARTITION_LEADER_EPOCH_OFFSET + 1);
+  }
+
   /** Hits the second entry, or the end of the file if the segment is too short to have one. */
   private void flipIndexEntry(int broker, Path index) {
     flip(broker, index, Math.min(256 + 70, disks.get(broker).content(index).length - 1));
@@ -222,8 +234,9 @@ class BitFlipIT extends DiskFaultTestBase {
     assertWhole();
   }
 
-  @Test
-  void repairsRangeWithoutLeader() throws Exception {
+  @ParameterizedTest
+  @ValueSource(booleans = {false, true})
+  void repairsRangeWithoutLeader(boolean inTerm) throws Exception {
     start(FsyncPolicy.ALWAYS, 200);
     produce(300);
     cluster.stop(2);
@@ -238,7 +251,11 @@ class BitFlipIT extends DiskFaultTestBase {
 
     // Repeat with corruption that is detected at startup.
     cluster.kill(3);
-    flip(3, Place.LAST_SEGMENT);
+    if (inTerm) {
+      raiseTermInLastSegment(3);
+    } else {
+      flip(3, Place.LAST_SEGMENT);
+    }
     cluster.await("broker 1 to step down", () -> !leads(1));
     cluster.start(3);
     awaitRepaired(3);

@@ -264,10 +264,6 @@ public final class SegmentReader implements Closeable {
     return size;
   }
 
-  EpochTable epochs() {
-    return epochs;
-  }
-
   IndexFile index() {
     return index;
   }

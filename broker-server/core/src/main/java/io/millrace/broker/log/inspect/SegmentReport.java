@@ -18,7 +18,7 @@ import org.jspecify.annotations.Nullable;
  * @param nextOffset the offset after that entry
  * @param valid ranges of valid entries, ascending
  * @param corrupt the ranges between them
- * @param epochs the terms of the entries that were read
+ * @param epochs the terms of the valid entries
  */
 public record SegmentReport(
     Path log,

@@ -4,6 +4,7 @@ import static java.util.Objects.requireNonNull;
 
 import io.millrace.broker.io.Disk;
 import io.millrace.broker.io.Throttler;
+import io.millrace.broker.log.segment.EpochTable;
 import io.millrace.broker.log.segment.IndexEntry;
 import io.millrace.broker.log.segment.IndexFile;
 import io.millrace.broker.log.segment.LogFormatException;
@@ -35,6 +36,12 @@ public final class SegmentVerifier {
   private final Deque<ValidRange> valid = new ArrayDeque<>();
   private final List<CorruptRange> corrupt = new ArrayList<>();
   private @Nullable StoredBatch termStart;
+
+  /**
+   * The terms of the valid entries. An invalidated entry's term is removed, because one that a
+   * flipped bit has raised would count for all later entries, and no peer would match them.
+   */
+  private EpochTable epochs = EpochTable.EMPTY;
 
   private boolean comparingIndex;
   private int indexOrdinal;
@@ -84,7 +91,7 @@ public final class SegmentVerifier {
         reader.cursor().offset(),
         List.copyOf(valid),
         List.copyOf(corrupt),
-        reader.epochs());
+        epochs);
   }
 
   /** Checks the fields that the header's checksum does not cover. */
@@ -101,6 +108,7 @@ public final class SegmentVerifier {
     if (termStart == null || batch.term() != termStart.term()) {
       termStart = batch;
     }
+    epochs = epochs.with(batch.term(), batch.index(), batch.header().baseOffset());
     SegmentCursor cursor = reader.cursor();
     boolean extendsLast = !valid.isEmpty() && valid.getLast().endPosition() == batch.position();
     ValidRange range = extendsLast ? valid.removeLast() : ValidRange.emptyAt(batch);
@@ -171,6 +179,7 @@ public final class SegmentVerifier {
       from = ValidRange.emptyAt(batch);
       valid.add(last.endingAt(from.firstIndex(), from.firstOffset(), from.position()));
     }
+    epochs = epochs.upTo(from.firstIndex() - 1);
     corrupt.add(
         new CorruptRange(
             from.firstIndex(),

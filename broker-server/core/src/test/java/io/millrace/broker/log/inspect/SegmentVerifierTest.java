@@ -65,7 +65,7 @@ class SegmentVerifierTest extends SegmentFixture {
     }
   }
 
-  /** Repair keeps valid ranges, so they must never contain a changed byte. */
+  /** Repair keeps valid ranges, so neither their bytes nor their terms may have changed. */
   @Test
   void everyChangedByteIsFoundAndInNoValidRange() throws IOException {
     for (Path segment : List.of(closed(), newest())) {
@@ -91,6 +91,13 @@ class SegmentVerifierTest extends SegmentFixture {
               .as("byte %d of %s", at, segment)
               .noneMatch(range -> range.position() <= place && place < range.endPosition());
           assertThat(report.valid()).allMatch(range -> range.nextIndex() > range.firstIndex());
+          for (ValidRange range : report.valid()) {
+            for (long entry = range.firstIndex(); entry < range.nextIndex(); entry++) {
+              assertThat(report.epochs().termAt(entry))
+                  .as("term of entry %d after a change of byte %d of %s", entry, at, segment)
+                  .isEqualTo(1 + entry / 9);
+            }
+          }
         }
       }
       replace(segment, whole);
