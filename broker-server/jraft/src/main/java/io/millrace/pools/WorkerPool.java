@@ -58,9 +58,12 @@ public final class WorkerPool implements Executor {
   public void execute(Runnable task) {
     requireNonNull(task, "task");
     Worker worker;
+    // Decide under the lock: after it, a reused worker may already have run the task and exited.
+    boolean reused;
     lock.lock();
     try {
       worker = idle.pollLast();
+      reused = worker != null;
       if (worker != null) {
         worker.next = task;
       } else if (threads < maxThreads) {
@@ -73,7 +76,7 @@ public final class WorkerPool implements Executor {
     } finally {
       lock.unlock();
     }
-    if (worker.isAlive()) {
+    if (reused) {
       LockSupport.unpark(worker);
     } else {
       worker.start();

@@ -6,9 +6,11 @@ import static org.awaitility.Awaitility.await;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Set;
+import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.CyclicBarrier;
+import java.util.concurrent.Future;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicInteger;
 import org.junit.jupiter.api.Test;
@@ -108,25 +110,30 @@ class WorkerPoolTest {
     await().until(() -> ran.get() == 5);
   }
 
+  /** A reused worker can run its task and exit before {@code execute} has returned. */
   @Test
   void losesNoTaskWhileThreadsStartAndExit() throws Exception {
     WorkerPool pool = new WorkerPool("t", 2, 1);
+    AtomicInteger submitted = new AtomicInteger();
     AtomicInteger ran = new AtomicInteger();
     int submitters = 4;
-    int each = 20_000;
-    Thread[] threads = new Thread[submitters];
+    int each = 500_000;
+    Runnable submit =
+        () -> {
+          for (int i = 0; i < each; i++) {
+            // Keep the backlog short, because workers exit only when it is empty.
+            if (submitted.incrementAndGet() - ran.get() > 500) {
+              Thread.yield();
+            }
+            pool.execute(ran::incrementAndGet);
+          }
+        };
+    List<Future<?>> results = new ArrayList<>();
     for (int t = 0; t < submitters; t++) {
-      threads[t] =
-          new Thread(
-              () -> {
-                for (int i = 0; i < each; i++) {
-                  pool.execute(ran::incrementAndGet);
-                }
-              });
-      threads[t].start();
+      results.add(CompletableFuture.runAsync(submit, task -> new Thread(task).start()));
     }
-    for (Thread thread : threads) {
-      thread.join();
+    for (Future<?> result : results) {
+      result.get();
     }
     await().until(() -> ran.get() == submitters * each);
     await().until(() -> pool.threads() == 0);
