@@ -51,8 +51,7 @@ export function useThroughput(cluster) {
 
 /** Only leaders report groups and their lag, so a listing has gaps while one of them is missing. */
 export function isLagComplete(cluster, listing) {
-  return !cluster.outage
-    && listing.brokerErrors.length <= cluster.brokers.filter(broker => !broker.status).length;
+  return !cluster.outage && listing.brokerErrors.length === 0;
 }
 
 /** Samples the lag of each consumer group and the unfinished records of each queue. */

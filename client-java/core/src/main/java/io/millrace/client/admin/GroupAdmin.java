@@ -73,7 +73,7 @@ public interface GroupAdmin {
    * The result of {@link #list}.
    *
    * @param brokerErrors why data is missing: one message per broker that failed to respond, or one
-   *     for missing leaders
+   *     for missing leaders. Empty if nothing is missing, even while a broker is down.
    */
   record Listing(List<Group> groups, List<String> brokerErrors) {}
 
@@ -101,7 +101,7 @@ public interface GroupAdmin {
    * The result of {@link #describe}.
    *
    * @param partitions the partitions with a committed offset
-   * @param errors one message per broker or partition that could not be read
+   * @param errors why data is missing: one message per broker or partition that could not be read
    */
   record Description(
       String group,

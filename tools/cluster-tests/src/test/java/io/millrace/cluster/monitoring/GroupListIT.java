@@ -138,6 +138,7 @@ class GroupListIT {
       await()
           .untilAsserted(
               () -> assertThat(list(cluster).out()).startsWith("billing\tempty\t0\t-\t-\t-\t"));
+      assertThat(list(cluster).exitCode()).isEqualTo(ExitCodes.FAILED);
       String[] queues = {
         "queue", "list", "--output=plain", "--request-timeout=2s", "-b", cluster.bootstrapServers()
       };
@@ -169,6 +170,29 @@ class GroupListIT {
 
       assertThatThrownBy(() -> groups.describe("biling").join())
           .hasMessageContaining("group biling does not exist");
+    }
+  }
+
+  @Test
+  void commandsSucceedWhileAStoppedBrokerLeadsNothing() throws Exception {
+    try (var cluster = ClusterFixture.builder().brokers(3).topic("orders", 1).start()) {
+      var client = cluster.client();
+      client.producer().send(ProducerRecord.of("orders", new byte[1])).join();
+      var start = Map.of(new TopicPartition("orders", 0), 0L);
+      client.admin().groups().reset("billing", start, false).join();
+      cluster.kill(cluster.leaderOf("orders", 0) % 3 + 1);
+      String bootstrap = "--bootstrap=" + cluster.bootstrapServers();
+
+      await()
+          .untilAsserted(
+              () -> {
+                var listed = list(cluster);
+                assertThat(listed.exitCode()).as(listed.err()).isEqualTo(ExitCodes.OK);
+                assertThat(listed.out()).startsWith("billing\tempty\t0\t1\t1\t");
+                var described =
+                    new TestTerminal(home).run("group", "describe", "billing", bootstrap);
+                assertThat(described.exitCode()).as(described.err()).isEqualTo(ExitCodes.OK);
+              });
     }
   }
 

@@ -62,16 +62,12 @@ public final class GroupCommand {
     protected void run() throws InterruptedException {
       GroupAdmin.Listing listing = await(admin().groups().list());
       List<String> errors = listing.brokerErrors();
-      boolean leaderMissing = false;
-      if (!errors.isEmpty()) {
-        // Only leaders report groups, so a stopped broker that leads nothing hides none.
+      boolean complete = errors.isEmpty();
+      if (!complete) {
         var brokers = ClusterHealth.brokersOf(await(admin().describeCluster()));
         ClusterHealth health = await(ClusterHealth.probe(admin(), brokers, null));
-        long down = brokers.stream().filter(b -> health.status(b.id()).isEmpty()).count();
-        leaderMissing = health.outage().isPresent() || errors.size() > down;
         errors = health.outage().map(List::of).orElse(errors);
       }
-      boolean complete = !leaderMissing;
       LongFunction<@Nullable Long> total = number -> complete || number > 0 ? number : null;
       var rows =
           Rows.of(

@@ -46,6 +46,7 @@ import java.util.Comparator;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.Optional;
 import java.util.TreeMap;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
@@ -82,13 +83,9 @@ public final class GroupAdminImpl implements GroupAdmin {
             () -> describeCluster(deadline),
             Api.GROUP_LIST,
             ctx -> GroupListRequest.newBuilder().setContext(ctx).build(),
-            GroupAdminImpl::isCompleteListing);
+            each -> each.hasCoverage() ? Optional.of(each.getCoverage()) : Optional.empty(),
+            responses -> responses.stream().anyMatch(GroupListResponse::getCoordinator));
     return context.callbacks().deliver(survey.run(deadline).thenApply(GroupAdminImpl::listing));
-  }
-
-  private static boolean isCompleteListing(List<GroupListResponse> responses) {
-    return responses.stream().anyMatch(GroupListResponse::getCoordinator)
-        && LeaderSurvey.coversAll(responses, GroupListResponse::getCoverage);
   }
 
   private static Listing listing(Responses<GroupListResponse> responses) {
@@ -332,13 +329,9 @@ public final class GroupAdminImpl implements GroupAdmin {
             () -> describeCluster(deadline),
             Api.OFFSET_FETCH,
             ctx -> OffsetFetchRequest.newBuilder().setContext(ctx).setGroup(group).build(),
-            GroupAdminImpl::hasAllOffsets);
+            each -> each.hasCoverage() ? Optional.of(each.getCoverage()) : Optional.empty(),
+            responses -> responses.stream().allMatch(each -> firstError(each).getCode() == 0));
     return survey.run(deadline);
-  }
-
-  private static boolean hasAllOffsets(List<OffsetFetchResponse> responses) {
-    return responses.stream().allMatch(response -> firstError(response).getCode() == 0)
-        && LeaderSurvey.coversAll(responses, OffsetFetchResponse::getCoverage);
   }
 
   CompletableFuture<ClusterDescription> describeCluster(Deadline deadline) {

@@ -9,7 +9,8 @@ import java.util.List;
  *
  * @param membership null if the group has never had members
  * @param partitions sorted by topic and partition; those without a leader carry an error
- * @param brokerErrors one message per broker that failed to respond, or one for missing leaders
+ * @param brokerErrors why data is missing: one message per broker that failed to respond, or one
+ *     for missing leaders
  */
 public record GroupDetails(
     String group,

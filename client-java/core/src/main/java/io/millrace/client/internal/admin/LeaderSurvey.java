@@ -15,6 +15,7 @@ import io.millrace.protocol.message.Coverage;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
+import java.util.Optional;
 import java.util.TreeMap;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
@@ -27,18 +28,21 @@ import java.util.function.Supplier;
 /**
  * Asks every broker about the partitions that it leads, and asks again while a leader changes.
  *
- * <p>A stopped broker is reported at once. The repeats end after a fifth of the timeout, so that a
- * partition that stays without a leader does not withhold the results of the others for long.
+ * <p>A stopped broker is reported at once, unless the others lead all partitions. The repeats end
+ * after a fifth of the timeout, so that a partition that stays without a leader does not withhold
+ * the results of the others for long.
  *
  * @param cluster finds the current brokers
- * @param isComplete tests whether the responses of one round leave nothing out
+ * @param coverage reads a response's coverage, which a broker of an older release does not send
+ * @param isSufficient tests what the responses of one round need besides covering all partitions
  */
 record LeaderSurvey<R extends Message>(
     RequestDriver requests,
     Supplier<CompletableFuture<ClusterDescription>> cluster,
     Api<R> api,
     RequestDriver.Request request,
-    Predicate<List<R>> isComplete) {
+    Function<R, Optional<Coverage>> coverage,
+    Predicate<List<R>> isSufficient) {
 
   /**
    * Delays the next round. That round also runs after the client is closed, and then fails the
@@ -50,9 +54,8 @@ record LeaderSurvey<R extends Message>(
   /**
    * The result of one round.
    *
-   * @param errors a message for each broker that did not respond
-   * @param isComplete whether nothing is left out. That is possible with errors too, because a
-   *     stopped broker may lead nothing.
+   * @param errors a message for each broker that did not respond, if the result is incomplete
+   * @param isComplete whether nothing is left out
    */
   record Responses<R>(List<R> results, List<String> errors, boolean isComplete) {
     /**
@@ -88,16 +91,6 @@ record LeaderSurvey<R extends Message>(
             });
   }
 
-  /**
-   * Returns whether each partition is in exactly one response. It is also true if a broker has sent
-   * no {@link Coverage}, because it is of an older release or because there are no partitions.
-   */
-  static <R> boolean coversAll(List<R> responses, Function<R, Coverage> coverage) {
-    List<Coverage> parts = responses.stream().map(coverage).toList();
-    long led = parts.stream().mapToLong(Coverage::getLed).sum();
-    return parts.stream().anyMatch(part -> part.getAll() == led || part.getAll() == 0);
-  }
-
   private CompletableFuture<Responses<R>> askAll(ClusterDescription brokers, Deadline deadline) {
     Map<Integer, CompletableFuture<R>> calls = new TreeMap<>();
     for (ClusterDescription.Broker broker : brokers.brokers()) {
@@ -123,6 +116,20 @@ record LeaderSurvey<R extends Message>(
     if (!errors.isEmpty() && results.isEmpty()) {
       throw new MillraceException(ErrorCode.UNREACHABLE, String.join("; ", errors));
     }
-    return new Responses<>(results, List.copyOf(errors), isComplete.test(results));
+    boolean isComplete = isSufficient.test(results) && coversAll(results, errors.isEmpty());
+    return new Responses<>(results, isComplete ? List.of() : List.copyOf(errors), isComplete);
+  }
+
+  /** Returns whether each partition is in exactly one response. */
+  private boolean coversAll(List<R> responses, boolean allResponded) {
+    List<Coverage> parts = responses.stream().map(coverage).flatMap(Optional::stream).toList();
+    if (parts.size() < responses.size()) {
+      return allResponded;
+    }
+    long led = parts.stream().mapToLong(Coverage::getLed).sum();
+    Predicate<Coverage> matches = part -> part.getAll() == led;
+    // Without a broker's response, all others must agree: one with stale metadata may not know a
+    // partition that the missing broker leads.
+    return allResponded ? parts.stream().anyMatch(matches) : parts.stream().allMatch(matches);
   }
 }
