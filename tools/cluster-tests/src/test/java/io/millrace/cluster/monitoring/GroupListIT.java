@@ -138,7 +138,9 @@ class GroupListIT {
       await()
           .untilAsserted(
               () -> assertThat(list(cluster).out()).startsWith("billing\tempty\t0\t-\t-\t-\t"));
-      assertThat(list(cluster).exitCode()).isEqualTo(ExitCodes.FAILED);
+      var listed = list(cluster);
+      assertThat(listed.exitCode()).isEqualTo(ExitCodes.FAILED);
+      assertThat(listed.err()).contains("groups may be missing, and numbers too low");
       String[] queues = {
         "queue", "list", "--output=plain", "--request-timeout=2s", "-b", cluster.bootstrapServers()
       };
@@ -158,6 +160,10 @@ class GroupListIT {
       cluster.awaitMetadataLeader();
 
       assertThat(admin.groups().describe(group).join().errors()).isNotEmpty();
+      String bootstrap = "--bootstrap=" + cluster.bootstrapServers();
+      var misspelled = new TestTerminal(home).run("group", "describe", "biling", bootstrap);
+      assertThat(misspelled.out()).containsPattern("state\\s+unknown");
+      assertThat(misspelled.err()).contains("partitions may be missing");
     }
   }
 

@@ -71,6 +71,13 @@ public abstract class ClientCommand extends Subcommand {
     }
   }
 
+  /** Like {@link #failIfIncomplete(List)}, for output that does not show its gaps. */
+  protected static void failIfIncomplete(String gaps, List<String> errors) {
+    if (!errors.isEmpty()) {
+      failIfIncomplete(List.of(gaps + ": " + String.join("; ", errors)));
+    }
+  }
+
   @Override
   public final Integer call() throws IOException, InterruptedException {
     try {

@@ -43,12 +43,12 @@ import picocli.CommandLine.Parameters;
     })
 public final class GroupCommand {
 
-  static String phase(GroupAdmin.State phase) {
+  private static String phase(GroupAdmin.State phase, boolean complete) {
     return switch (phase) {
       case EMPTY -> "empty";
       case STABLE -> "stable";
       case REBALANCING -> "rebalancing";
-      default -> "no members";
+      default -> complete ? "no members" : "unknown";
     };
   }
 
@@ -86,7 +86,7 @@ public final class GroupCommand {
         boolean hasState = complete || group.state() != GroupAdmin.State.UNKNOWN;
         rows.add(
             group.name(),
-            hasState ? phase(group.state()) : "unknown",
+            phase(group.state(), complete),
             hasState ? group.members() : null,
             total.apply(group.partitions()),
             total.apply(group.lagRecords()),
@@ -97,7 +97,7 @@ public final class GroupCommand {
       if (complete || !rows.lines().isEmpty()) {
         output().rows(rows);
       }
-      failIfIncomplete(errors);
+      failIfIncomplete("groups may be missing, and numbers too low", errors);
     }
   }
 
@@ -117,7 +117,7 @@ public final class GroupCommand {
               client(), await(operations().describeGroup(group)), Duration.ZERO, new LagTrends());
       Map<String, Object> fields = new LinkedHashMap<>();
       fields.put("group", group);
-      fields.put("state", phase(view.state()));
+      fields.put("state", phase(view.state(), view.errors().isEmpty()));
       if (view.protocol() != null) {
         fields.put("protocol", view.protocol());
         fields.put("epoch", view.epoch());
@@ -129,7 +129,7 @@ public final class GroupCommand {
       fields.put(
           "partitions", Rows.of(GroupView.Partition.class, responded.toList()).without("reasons"));
       output().fields(fields);
-      failIfIncomplete(view.errors());
+      failIfIncomplete("partitions may be missing", view.errors());
     }
   }
 

@@ -45,7 +45,7 @@ final class WhyCommand extends ClientCommand {
     }
     output().rows(rows);
     printDeadLetters(view.partitions());
-    failIfIncomplete(view.errors());
+    failIfIncomplete("partitions may be missing", view.errors());
   }
 
   private GroupView diagnose(LagTrends trends) throws InterruptedException {
