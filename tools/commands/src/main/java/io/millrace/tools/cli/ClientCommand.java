@@ -71,7 +71,11 @@ public abstract class ClientCommand extends Subcommand {
     }
   }
 
-  /** Like {@link #failIfIncomplete(List)}, for output that does not show its gaps. */
+  /**
+   * Fails the command if there are errors, and tells the user what the printed result may lack.
+   *
+   * @param gaps what may be lacking, such as "partitions may be missing"
+   */
   protected static void failIfIncomplete(String gaps, List<String> errors) {
     if (!errors.isEmpty()) {
       failIfIncomplete(List.of(gaps + ": " + String.join("; ", errors)));

@@ -120,7 +120,11 @@ record LeaderSurvey<R extends Message>(
     return new Responses<>(results, isComplete ? List.of() : List.copyOf(errors), isComplete);
   }
 
-  /** Returns whether each partition is in exactly one response. */
+  /**
+   * Returns whether exactly one broker has reported each partition as its leader. Each broker sends
+   * a checksum of the partitions that it leads, and these must add up to the checksum of all
+   * partitions. Brokers of an older release send none, so then every broker must have responded.
+   */
   private boolean coversAll(List<R> responses, boolean allResponded) {
     List<Coverage> parts = responses.stream().map(coverage).flatMap(Optional::stream).toList();
     if (parts.size() < responses.size()) {
